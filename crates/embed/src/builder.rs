@@ -1,5 +1,6 @@
 //! [`Builder`] collects an application's [`Settings`]. `Settings::open` lists the steps of a start.
 
+use std::fmt;
 use std::marker::PhantomData;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -36,6 +37,15 @@ pub(crate) fn normalised(path: impl Into<PathBuf>) -> PathBuf {
 pub struct Builder<A> {
     pub(crate) settings: Settings,
     adapter: PhantomData<fn() -> A>,
+}
+
+impl<A> fmt::Debug for Builder<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Builder")
+            .field("path", &self.settings.path)
+            .field("options", &self.settings.options)
+            .finish_non_exhaustive()
+    }
 }
 
 /// What the application and its adapter have said about the log.

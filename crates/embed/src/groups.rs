@@ -1,5 +1,6 @@
 //! [`Groups`]: finds, creates and removes the Raft groups of an open log.
 
+use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -13,6 +14,12 @@ use raftlog_model::GroupId;
 pub struct Groups<A> {
     log: Arc<Log>,
     adapter: PhantomData<fn() -> A>,
+}
+
+impl<A> fmt::Debug for Groups<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Groups").field("path", &self.log.settings.path).finish_non_exhaustive()
+    }
 }
 
 impl<A> Clone for Groups<A> {

@@ -60,7 +60,7 @@ pub enum Error {
     },
     /// The log was closed.
     Closed,
-    /// The caller's [`OpeningWatch`](crate::OpeningWatch) cancelled the attempt to open the log.
+    /// The caller's progress callback cancelled the attempt to open the log.
     Stopped,
 }
 

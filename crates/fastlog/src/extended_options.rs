@@ -1,6 +1,7 @@
 //! [`ExtendedOptions`]: the options that were added after [`Options`] was released. A new field in
 //! [`Options`] would break the programs that list all its fields.
 
+use std::fmt;
 use std::sync::Arc;
 
 use crate::files::archive::Archive;
@@ -12,6 +13,16 @@ pub struct ExtendedOptions {
     pub(super) options: Options,
     pub(super) archive: Option<Arc<dyn Archive>>,
     pub(super) size_limit: Option<u64>,
+}
+
+impl fmt::Debug for ExtendedOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ExtendedOptions")
+            .field("options", &self.options)
+            .field("has_archive", &self.archive.is_some())
+            .field("size_limit", &self.size_limit)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Options {

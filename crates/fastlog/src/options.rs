@@ -36,15 +36,15 @@ pub enum Memory {
     /// All uncompacted entries. They are loaded when the log is opened, and new ones are kept as
     /// they are written. If they exceed the budget, the least recently read are evicted.
     Eager {
-        /// Maximum number of bytes that are kept, within the limits of [`MEMORY_BYTES`].
+        /// Maximum number of bytes that are kept.
         budget_bytes: u64,
     },
     /// Entries that have been written or read. A cache miss reads the entry from the file. A
     /// background thread then loads that entry and those after it into memory.
     Lazy {
-        /// Maximum number of bytes that are kept, within the limits of [`MEMORY_BYTES`].
+        /// Maximum number of bytes that are kept.
         budget_bytes: u64,
-        /// Number of bytes to prefetch, within the limits of [`PREFETCH_BYTES`].
+        /// Number of bytes to prefetch.
         prefetch_bytes: u64,
     },
 }

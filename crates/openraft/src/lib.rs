@@ -28,5 +28,7 @@ pub use raftlog_fastlog::policy::{Durability, Flush};
 #[doc(no_inline)]
 pub use raftlog_fastlog::{Counters, Fill, Memory, Options, PastCache};
 pub use raftlog_store_core::formats::embedded::Record;
+#[cfg(any(feature = "lean-v0_9", feature = "lean-v0_10"))]
+pub use threads::Task;
 #[cfg(feature = "lean-v0_9")]
 pub use v0_9::{Adaptor, LogStore, Switch};

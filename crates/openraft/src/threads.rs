@@ -1,6 +1,7 @@
 //! Runs work that waits for the disk on other threads, so that it blocks no task of any runtime.
 
 use std::collections::VecDeque;
+use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -24,9 +25,16 @@ struct Pool {
 static POOL: Mutex<Pool> = Mutex::new(Pool { queue: VecDeque::new(), threads: 0, idle: 0 });
 static QUEUED: Condvar = Condvar::new();
 
-/// Work that has begun. Await it for its result; it goes on if it is dropped.
+/// A future for work that runs on another thread, such as opening a log. The work has already
+/// started, and continues if the future is dropped. Any executor can poll the future.
 #[must_use = "the result may be an error"]
 pub struct Task<T>(Arc<Mutex<Slot<T>>>);
+
+impl<T> fmt::Debug for Task<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Task").finish_non_exhaustive()
+    }
+}
 
 struct Slot<T> {
     result: Option<thread::Result<T>>,

@@ -96,6 +96,12 @@ impl fmt::Debug for LogStore {
     }
 }
 
+impl fmt::Debug for Persisting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Persisting").finish_non_exhaustive()
+    }
+}
+
 impl From<Group> for LogStore {
     fn from(group: Group) -> LogStore {
         LogStore { group, make_snapshot: None }

@@ -4,8 +4,8 @@
 //! [`Vfs`] has the calls that the FastLog log engine needs. Callers may rely only on the documented
 //! behaviour of each call. [`Fs`] adds calls that only tools such as `raftlog migrate` need.
 //!
-//! The main implementations: [`os`] is the real file system, [`overlay`] reads from another
-//! file system and keeps writes in memory, and [`sim`] is a simulated disk whose power can be cut
+//! The main implementations: [`os`] is the real file system, `overlay` reads from another
+//! file system and keeps writes in memory, and `sim` is a simulated disk whose power can be cut
 //! at any call.
 
 #[cfg(not(unix))]
@@ -107,10 +107,8 @@ pub enum LockError {
 }
 
 /// Permission bits of a new file.
-#[doc(hidden)]
 pub const PRIVATE_FILE_MODE: u32 = 0o600;
 /// Permission bits of a new directory.
-#[doc(hidden)]
 pub const PRIVATE_DIR_MODE: u32 = 0o700;
 
 /// The basic file system calls. "Durable" means certain to survive a power cut. A name is durable

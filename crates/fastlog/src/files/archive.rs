@@ -5,6 +5,7 @@
 //! reads it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -65,6 +66,16 @@ pub struct PurgedSegment<'s> {
     pub file: &'s dyn VfsFile,
 }
 
+impl fmt::Debug for PurgedSegment<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PurgedSegment")
+            .field("uid", &self.uid)
+            .field("number", &self.number)
+            .field("path", &self.path)
+            .finish_non_exhaustive()
+    }
+}
+
 /// An archive in a directory, usually on another disk. Several logs can share it, because each has
 /// its own subdirectory. A log that was restored or copied gets a new subdirectory as soon as one
 /// of its segments differs from the archived one.
@@ -77,6 +88,12 @@ pub struct ArchiveDir {
     /// to. If a log and a running copy of it both used the newest history instead, each would keep
     /// finding the other's segments there and starting another history.
     histories: Arc<Mutex<BTreeMap<[u8; 16], u32>>>,
+}
+
+impl fmt::Debug for ArchiveDir {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ArchiveDir").field("path", &self.path).finish_non_exhaustive()
+    }
 }
 
 impl ArchiveDir {

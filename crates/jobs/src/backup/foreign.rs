@@ -150,6 +150,7 @@ impl Foreign {
     }
 
     /// How the file is encrypted, if it is.
+    #[doc(hidden)]
     pub fn encryption(&self) -> Option<Packing> {
         let Foreign::Other { what, is_compressed: false } = self else { return None };
         Packing::ALL.iter().copied().find(|one| one.is_encrypted() && one.words() == *what)

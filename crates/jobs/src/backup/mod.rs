@@ -99,6 +99,7 @@ mod verdict;
 mod wrapped;
 mod write;
 
+use std::fmt;
 use std::io::{Read, Write};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -197,12 +198,30 @@ pub enum Destination<'w> {
     Stream(&'w mut dyn Write),
 }
 
+impl fmt::Debug for Destination<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Destination::File(path) => f.debug_tuple("File").field(path).finish(),
+            Destination::Stream(_) => f.debug_tuple("Stream").finish_non_exhaustive(),
+        }
+    }
+}
+
 /// Where an archive comes from.
 pub enum Source {
     /// A file.
     File(PathBuf),
     /// A stream (`-`). It is first written to a temporary file and verified there.
     Stream(Box<dyn Read + Send>),
+}
+
+impl fmt::Debug for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Source::File(path) => f.debug_tuple("File").field(path).finish(),
+            Source::Stream(_) => f.debug_tuple("Stream").finish_non_exhaustive(),
+        }
+    }
 }
 
 /// Backup options.

@@ -15,6 +15,7 @@
 //! | `read_back` | those fingerprints again | the archive on the disk is what was written, and unpacks to the files of the first pass |
 //! | `read_back`, or `write` for a stream | SHA-256 of the archive | the operator can check a copy of it |
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -54,6 +55,15 @@ pub struct Request {
     /// Whether a stopped directory in which raftlog can read no log is packed, with no claim about a log.
     /// A log that can be read is checked all the same.
     pub files_only: bool,
+}
+
+impl fmt::Debug for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Request")
+            .field("selection", &self.selection)
+            .field("files_only", &self.files_only)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Request {

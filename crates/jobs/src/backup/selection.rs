@@ -26,7 +26,7 @@ use copier::Copier;
 pub(super) use copier::Copying;
 pub use exclusion::Exclusion;
 
-/// What [`backup_selected`](super::backup_selected) packs.
+/// Which files a backup contains.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Selection {

@@ -26,6 +26,7 @@ mod compare;
 mod fastlog;
 mod pair;
 
+use std::fmt;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -214,6 +215,12 @@ pub struct DualLog {
     findings: Mutex<Findings>,
 }
 
+impl fmt::Debug for DualLog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DualLog").finish_non_exhaustive()
+    }
+}
+
 #[derive(Default)]
 struct Findings {
     kept: Vec<Finding>,
@@ -226,6 +233,12 @@ pub struct Logs {
     pub first: Box<dyn NodeLog>,
     /// The other log.
     pub second: Box<dyn NodeLog>,
+}
+
+impl fmt::Debug for Logs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Logs").finish_non_exhaustive()
+    }
 }
 
 impl DualLog {

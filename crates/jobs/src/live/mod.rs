@@ -57,7 +57,7 @@ const CATCHES_MAX: usize = 6;
 /// A step of a server, such as deleting an old snapshot, is over after this time.
 const STEP: Duration = Duration::from_millis(300);
 
-/// Options of [`catch`].
+/// Options for the live copy of a running server.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Options {

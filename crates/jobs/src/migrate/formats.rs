@@ -1,5 +1,6 @@
 //! How a migration creates its target, and opens it again to compare it with the source.
 
+use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -55,6 +56,12 @@ pub struct RealTargets<'d> {
     pub fs: &'d Arc<dyn Fs>,
     /// Measures how long opening a target waits for a lock.
     pub clock: &'d dyn Clock,
+}
+
+impl fmt::Debug for RealTargets<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RealTargets").finish_non_exhaustive()
+    }
 }
 
 impl TargetMaker for RealTargets<'_> {

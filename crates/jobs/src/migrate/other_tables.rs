@@ -28,6 +28,7 @@ use crate::store::{Format, LogSink, Store, StoreError};
 use crate::vfs::{Clock, Fs, parent_of};
 
 /// The redb file for everything that is not the log.
+#[derive(Debug)]
 #[non_exhaustive]
 pub enum OtherTables<'p> {
     /// The other tables of a redb source are written into this new file. The log becomes a FastLog.

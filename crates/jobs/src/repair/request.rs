@@ -1,5 +1,6 @@
 //! A whole repair: the damaged store with its data directory, the verdict, and what to do next.
 
+use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -44,6 +45,16 @@ pub struct Request<'d> {
     pub(crate) description: &'d Recognised,
     pub(crate) snapshots: Option<&'d Snapshots>,
     pub(crate) redb: &'d RedbSchema,
+}
+
+impl fmt::Debug for Request<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Request")
+            .field("dry_run", &self.dry_run)
+            .field("is_sole_voter", &self.is_sole_voter)
+            .field("bases", &self.bases)
+            .finish_non_exhaustive()
+    }
 }
 
 /// The result of [`Request::run`].

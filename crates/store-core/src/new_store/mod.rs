@@ -18,6 +18,7 @@ mod space_estimate;
 #[doc(hidden)]
 pub mod wal_placeholder;
 
+use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -73,6 +74,12 @@ pub struct Target {
     _claim: Option<Arc<dyn Held>>,
 }
 
+impl fmt::Debug for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Target").field("path", &self.path).finish_non_exhaustive()
+    }
+}
+
 impl Target {
     /// Checks that a target can be created at `path`: its parent directory exists, and `path` does
     /// not exist or is empty. With `replace_partial`, [`Target::begin`] removes leftovers of an
@@ -89,7 +96,7 @@ impl Target {
         Target::unchecked(fs, path, replace_partial).checked()
     }
 
-    /// Like [`Target::check`], for a redb log. `path` may also be a [`placeholder`]. The log then
+    /// Like [`Target::check`], for a redb log. `path` may also be a placeholder. The log then
     /// replaces it in one step, so that the old program never finds the name free.
     ///
     /// # Errors
@@ -510,6 +517,7 @@ impl Drop for PartialTarget {
 
 /// A complete, synced target under its temporary name. Dropping it without publishing it removes
 /// its files.
+#[derive(Debug)]
 pub struct Sealed {
     target: Target,
     /// Number of files written.

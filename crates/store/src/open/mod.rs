@@ -15,6 +15,7 @@ pub mod live;
 mod newer_log;
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -67,6 +68,15 @@ pub struct OpenStore {
     pub snapshots: Option<Snapshots>,
 }
 
+impl fmt::Debug for OpenStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OpenStore")
+            .field("path", &self.description.path)
+            .field("format", &self.description.format)
+            .finish_non_exhaustive()
+    }
+}
+
 /// An [`OpenStore`] as the jobs borrow it.
 #[derive(Clone, Copy)]
 pub struct Input<'s> {
@@ -77,6 +87,15 @@ pub struct Input<'s> {
     /// The snapshots beside it.
     #[doc(hidden)]
     pub snapshots: Option<&'s Snapshots>,
+}
+
+impl fmt::Debug for Input<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Input")
+            .field("path", &self.description.path)
+            .field("format", &self.description.format)
+            .finish_non_exhaustive()
+    }
 }
 
 impl<'s> From<&'s OpenStore> for Input<'s> {
@@ -135,6 +154,15 @@ pub struct DamagedStore {
     pub description: Recognised,
     #[doc(hidden)]
     pub snapshots: Option<Snapshots>,
+}
+
+impl fmt::Debug for DamagedStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DamagedStore")
+            .field("path", &self.description.path)
+            .field("format", &self.description.format)
+            .finish_non_exhaustive()
+    }
 }
 
 impl DamagedStore {

@@ -73,9 +73,8 @@ pub struct Recognised {
     pub data_dir: Option<PathBuf>,
     /// The files that belong to the store, sorted by name.
     pub files: Vec<StoreFile>,
-    /// What is wrong with the files around the store. With
-    /// [`OpenOptions::alone`](crate::api::OpenOptions::alone), only a log file that was compressed inside
-    /// the store's directory is reported.
+    /// What is wrong with the files around the store. With `OpenOptions::alone`, only a log file
+    /// that was compressed inside the store's directory is reported.
     pub findings: Vec<Finding>,
     /// Other logs in the same data directory, which the server may use instead.
     pub other_logs: Vec<PathBuf>,

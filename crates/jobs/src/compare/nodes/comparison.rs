@@ -1,6 +1,7 @@
 //! The whole comparison of a cluster's nodes, and what follows from it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use crate::compare::Error;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
@@ -71,6 +72,12 @@ pub struct Comparison {
     /// Its own way as a remedy, with what it loses on the node with the newest log.
     #[doc(hidden)]
     pub own_way: Option<crate::model::remedy::Advice>,
+}
+
+impl fmt::Debug for Comparison {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Comparison").finish_non_exhaustive()
+    }
 }
 
 /// How a cluster stands, from best to worst.

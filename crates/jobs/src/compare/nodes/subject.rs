@@ -1,5 +1,6 @@
 //! A node of a comparison is a store or a summary.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use crate::compare::summary::{Summarized, Summary, Traits};
@@ -24,6 +25,19 @@ pub enum Compared<'s> {
     /// The store in a backup.
     #[doc(hidden)]
     Backup { source: Input<'s>, is_live: bool },
+}
+
+impl fmt::Debug for Compared<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Compared::Store(input) => f.debug_tuple("Store").field(input).finish(),
+            Compared::Summary(_) => f.debug_tuple("Summary").finish_non_exhaustive(),
+            Compared::Live(input) => f.debug_tuple("Live").field(input).finish(),
+            Compared::Backup { source, is_live } => {
+                f.debug_struct("Backup").field("source", source).field("is_live", is_live).finish()
+            }
+        }
+    }
 }
 
 /// A node that can be read.

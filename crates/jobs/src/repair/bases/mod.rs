@@ -20,6 +20,7 @@ mod same_log;
 mod table;
 mod tail;
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -42,6 +43,12 @@ pub use report::{BaseUse, TakenEntries, Unused, UnusedKind};
 /// Backups, other nodes and converted logs that may have what a damaged log has lost.
 #[derive(Default)]
 pub struct Bases(Vec<Base>);
+
+impl fmt::Debug for Bases {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Bases").field("count", &self.0.len()).finish_non_exhaustive()
+    }
+}
 
 struct Base {
     /// As the operator has named it.
