@@ -142,7 +142,7 @@ impl BulkWriter {
         payload.state(group, id, state, &state.stable)?;
         check_size(&payload)?;
         let start = self.pending.bytes().len();
-        self.pending.lone_frames_of(&payload);
+        self.pending.add_frames_of(&payload);
         self.names.insert(id.clone(), group);
         self.states.push(LogState { bounds: None, ..state.clone() });
         self.end_frame(start, 0)

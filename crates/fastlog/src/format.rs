@@ -22,7 +22,7 @@ pub use decode::{EntriesRecord, Op, Record, Records, SnapshotFields};
 pub use encode::TooLarge;
 #[doc(hidden)]
 pub use encode::{Chain, Payload};
-pub(crate) use encode::{REUSABLE_BYTES_MAX, keep_for_reuse};
+pub(crate) use encode::{REUSABLE_BYTES_MAX, check_candidate, check_snapshot, keep_for_reuse};
 #[doc(hidden)]
 pub use entry::{EntrySizes, EntryView, EntryWalk};
 pub(crate) use entry::{content_len, len_of};

@@ -7,6 +7,7 @@ mod opening;
 
 pub use opening::REDB_LAYOUT_KEY;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -127,6 +128,9 @@ impl FastLog {
     /// if a batch depends on an earlier one, wait for the earlier batch to succeed before you
     /// submit the later one.
     ///
+    /// The compiler does not warn if the ticket is unused, because some tickets may be dropped. An
+    /// unawaited batch is written in the background, but is not acknowledged.
+    ///
     /// # Errors
     /// `Refused` (nothing was changed); `Io` if the disk is full, or if the queue was full and
     /// flushing it failed;
@@ -226,7 +230,27 @@ impl FastLog {
         self.core.state().clock.now()
     }
 
-    /// A group's state, without its entries; `None` if there is no such group.
+    /// The index of a group's first entry. If the group has no entries, this is the index after the last
+    /// compacted one. `None` if it has neither, or if there is no such group.
+    ///
+    /// Like every read, this sees a batch only once it is [visible](Promise::visible). It copies
+    /// nothing, and never touches a file.
+    pub fn first_index(&self, group: GroupNo) -> Option<LogIndex> {
+        self.core.state().tables.group(group)?.first_index()
+    }
+
+    /// The index of a group's last entry. If the group has no entries, this is the last compacted
+    /// index, and so it is less than [`FastLog::first_index`]. Otherwise as that function.
+    pub fn last_index(&self, group: GroupNo) -> Option<LogIndex> {
+        self.core.state().tables.group(group)?.last_index()
+    }
+
+    /// A group's state, without its entries; `None` if there is no such group. This copies every
+    /// stable key, so it is meant for the start of a node.
+    ///
+    /// With disk first, the state lacks the batches that are accepted but not written yet, so do not
+    /// build a batch from it. [`Batch::commit_index`], [`Batch::term_and_vote`],
+    /// [`Batch::install_snapshot`] and [`Batch::clear`] need no read.
     pub fn state(&self, group: GroupNo) -> Option<LogState> {
         let (mut state, stable) = self.core.state().tables.group(group)?.state();
         state.stable = Arc::unwrap_or_clone(stable);
@@ -272,6 +296,9 @@ impl FastLog {
 
     /// Streams the entries of `range` that are visible now, in index order. Payloads may share
     /// memory, as those of [`FastLog::read`] do.
+    ///
+    /// Indexes that the group does not have are left out without an error, so the first entry may be
+    /// later than `range` begins. The result is also empty if there is no such group.
     ///
     /// An entry that is truncated or purged during iteration may still be returned, or may yield
     /// `Gone`.
@@ -360,6 +387,14 @@ impl FastLog {
         // A thread may be running a callback that closes the log too, so the lock is released first.
         let threads = lock(&self.threads).take();
         drop(threads);
+    }
+}
+
+impl fmt::Debug for FastLog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("FastLog");
+        fields.field("dir", &self.core.dir()).field("settings", &self.settings);
+        fields.finish_non_exhaustive()
     }
 }
 

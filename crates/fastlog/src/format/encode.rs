@@ -14,7 +14,7 @@ use crate::format::{
 };
 use raftlog_model::{
     AsEntryRef, ByteOrder, Candidate, Entry, EntryRef, GroupId, HardState, IndexRange, LogId,
-    LogIndex, LogState, SnapshotNote, StableMap, StableValue,
+    LogIndex, LogState, SnapshotNote, StableMap, StableValue, Vote,
 };
 
 // Record types. `Op` in `decode.rs` describes them.
@@ -192,8 +192,19 @@ impl Payload {
         Ok(())
     }
 
-    /// Adds the frames of `other` as lone frames.
-    pub(crate) fn lone_frames_of(&mut self, other: &Payload) {
+    /// The records of each frame.
+    pub(crate) fn records_of_frames(&self) -> impl Iterator<Item = &[u8]> {
+        let later_starts = self.later_starts.iter().copied();
+        let starts = std::iter::once(0).chain(later_starts.clone());
+        let ends = later_starts.chain([self.bytes.len()]);
+        starts.zip(ends).filter_map(|(start, end)| self.bytes.get(start + FRAME_HEADER_BYTES..end))
+    }
+
+    /// Adds the frames of `other`.
+    pub(crate) fn add_frames_of(&mut self, other: &Payload) {
+        if other.is_empty() {
+            return;
+        }
         let start = self.bytes.len();
         if start > 0 {
             self.later_starts.push(start);
@@ -345,9 +356,8 @@ impl Payload {
         group: GroupNo,
         snapshot: &SnapshotNote,
     ) -> Result<(), TooLarge> {
+        check_snapshot(snapshot)?;
         let id = snapshot.id.as_deref().unwrap_or_default();
-        check("snapshot id", id.len(), TEXT_MAX)?;
-        check("snapshot note", snapshot.note.len(), ENTRY_CONTENT_MAX)?;
         self.record(record_type, group, |out| {
             put_id(out, LogId { index: snapshot.index, term: snapshot.term });
             out.push(u8::from(snapshot.id.is_some()));
@@ -361,9 +371,7 @@ impl Payload {
     pub fn hard_state(&mut self, group: GroupNo, hard: &HardState) -> Result<(), TooLarge> {
         let vote = hard.vote.as_ref();
         let candidate = vote.and_then(|vote| vote.candidate.as_ref());
-        if let Some(Candidate::Bytes(bytes)) = candidate {
-            check("candidate", bytes.len(), TEXT_MAX)?;
-        }
+        check_candidate(vote)?;
         let vote_term = vote.and_then(|vote| vote.term);
         let flag = |set: bool, flag: u8| if set { flag } else { 0 };
         let flags = flag(hard.term.is_some(), HAS_TERM)
@@ -570,6 +578,19 @@ fn put_entries(out: &mut Vec<u8>, first: LogIndex, entries: &[impl AsEntryRef]) 
 fn put_id(out: &mut Vec<u8>, id: LogId) {
     put_varint(out, id.index.0);
     put_varint(out, id.term.0);
+}
+
+/// Checks that the format can hold the id and the note of `snapshot`.
+pub(crate) fn check_snapshot(snapshot: &SnapshotNote) -> Result<(), TooLarge> {
+    check("snapshot id", snapshot.id.as_deref().map_or(0, str::len), TEXT_MAX)?;
+    check("snapshot note", snapshot.note.len(), ENTRY_CONTENT_MAX)
+}
+
+/// Checks that the format can hold the candidate of `vote`. Returns its length if it is a string.
+pub(crate) fn check_candidate(vote: Option<&Vote>) -> Result<usize, TooLarge> {
+    let Some(Vote { candidate: Some(Candidate::Bytes(bytes)), .. }) = vote else { return Ok(0) };
+    check("candidate", bytes.len(), TEXT_MAX)?;
+    Ok(bytes.len())
 }
 
 fn check(what: &'static str, len: usize, limit: usize) -> Result<(), TooLarge> {

@@ -1,10 +1,10 @@
 //! The functions that create and open a [`FastLog`].
 
-use super::FastLog;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::FastLog;
 use crate::counters::SyncMeter;
 use crate::error::Error;
 use crate::extended_options::ExtendedOptions;
@@ -63,41 +63,7 @@ impl FastLog {
         redb_layout: Option<&str>,
         options: &Options,
     ) -> Result<(FastLog, GroupNo), Error> {
-        let dir = dir.as_ref();
-        let old = old.as_ref();
-        let is_new = match OsFs.symlink_metadata(old) {
-            Ok(_) => false,
-            Err(error) if error.kind() == ErrorKind::NotFound => true,
-            Err(error) => return Err(IoError::new("access", old, error).into()),
-        };
-        let unconverted = || Error::NotFound {
-            path: old.to_owned(),
-            reason: "the old log or its placeholder exists, but the FastLog does not. Convert the old \
-                     log, or mount the disk of the FastLog: with an empty log the node could vote twice",
-        };
-        let log = if is_new {
-            let parent = parent_of(dir);
-            create_dirs(&OsFs, parent).map_err(|error| IoError::new("create", parent, error))?;
-            FastLog::on_disk(dir, options)?
-        } else {
-            match FastLog::open(Arc::new(OsFs), Arc::new(OsClock), dir, options) {
-                Err(Error::NotFound { .. }) => return Err(unconverted()),
-                opened => opened?,
-            }
-        };
-        let group = match log.groups().as_slice() {
-            [(_, only)] => *only,
-            [] if is_new => log.create_group(&GroupId::Unnamed)?,
-            [] => return Err(unconverted()),
-            several => {
-                let what = format!("expected one group, found {}", several.len());
-                return Err(Error::Unsupported { path: dir.to_owned(), what });
-            }
-        };
-        if let Some(layout) = redb_layout {
-            log.store_redb_layout(group, layout)?;
-        }
-        Ok((log, group))
+        ExtendedOptions::from(*options).on_disk_replacing(dir, old, redb_layout)
     }
 
     /// Stores the text of a layout file, unless the group already has the same text.
@@ -177,6 +143,50 @@ impl ExtendedOptions {
     /// Like [`FastLog::on_disk`].
     pub fn on_disk(&self, dir: impl AsRef<Path>) -> Result<FastLog, Error> {
         self.open_or_create(Arc::new(OsFs), Arc::new(OsClock), dir.as_ref())
+    }
+
+    /// Like [`FastLog::on_disk_replacing`].
+    pub fn on_disk_replacing(
+        &self,
+        dir: impl AsRef<Path>,
+        old: impl AsRef<Path>,
+        redb_layout: Option<&str>,
+    ) -> Result<(FastLog, GroupNo), Error> {
+        let dir = dir.as_ref();
+        let old = old.as_ref();
+        let is_new = match OsFs.symlink_metadata(old) {
+            Ok(_) => false,
+            Err(error) if error.kind() == ErrorKind::NotFound => true,
+            Err(error) => return Err(IoError::new("access", old, error).into()),
+        };
+        let unconverted = || Error::NotFound {
+            path: old.to_owned(),
+            reason: "the old log or its placeholder exists, but the FastLog does not. Convert the old \
+                     log, or mount the disk of the FastLog: with an empty log the node could vote twice",
+        };
+        let log = if is_new {
+            let parent = parent_of(dir);
+            create_dirs(&OsFs, parent).map_err(|error| IoError::new("create", parent, error))?;
+            self.on_disk(dir)?
+        } else {
+            match self.open(Arc::new(OsFs), Arc::new(OsClock), dir) {
+                Err(Error::NotFound { .. }) => return Err(unconverted()),
+                opened => opened?,
+            }
+        };
+        let group = match log.groups().as_slice() {
+            [(_, only)] => *only,
+            [] if is_new => log.create_group(&GroupId::Unnamed)?,
+            [] => return Err(unconverted()),
+            several => {
+                let what = format!("expected one group, found {}", several.len());
+                return Err(Error::Unsupported { path: dir.to_owned(), what });
+            }
+        };
+        if let Some(layout) = redb_layout {
+            log.store_redb_layout(group, layout)?;
+        }
+        Ok((log, group))
     }
 
     /// Like [`FastLog::create`].

@@ -254,10 +254,9 @@ impl LogView {
             return Standing::Dead;
         }
         // `latest` may lack the record that deleted a key, because a purge may have removed its
-        // segment.
-        if let Op::StablePut { key, .. } = record.op
-            && let Some(group) = group
-            && !group.has_key(key)
+        // segment. It also does not show that a group was cleared.
+        if let Some(group) = group
+            && group.lacks_what_is_set_by(&record.op)
         {
             return Standing::Superseded;
         }

@@ -10,6 +10,7 @@ mod reads;
 mod wait;
 mod watch;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -117,6 +118,10 @@ impl Core {
             archive: Mutex::new(None),
             state: Mutex::new(State::new(opened, cache, time, promise, options)),
         }
+    }
+
+    pub(crate) fn dir(&self) -> &Path {
+        &self.files.dir
     }
 
     pub(crate) fn state(&self) -> Locked<'_> {

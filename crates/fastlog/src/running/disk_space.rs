@@ -35,9 +35,13 @@ pub(super) struct Demand {
 impl Demand {
     #[inline(always)]
     pub(super) fn of(batch: &Batch, tables: &Tables) -> Demand {
-        let bytes = batch.payload.bytes().len() as u64;
+        let mut bytes = batch.bytes() as u64;
         let before = tables.state_bytes;
-        let after = if batch.changes_base { tables.state_bytes_after(batch) } else { before };
+        let mut after = before;
+        if batch.changes_base {
+            bytes += tables.bytes_to_clear(batch);
+            after = tables.state_bytes_after(batch);
+        }
         let growth_bytes = after.saturating_sub(before);
         let freed_bytes = before.saturating_sub(after);
         let claim = if batch.entries > 0 {

@@ -32,16 +32,18 @@ impl Pending {
     fn record(&mut self, change: &Change, extent: GroupExtent, op: OpNo) {
         self.extent = Some(extent);
         match change {
-            Change::SetHardState(hard) => self.hard = Some(Arc::clone(hard)),
-            Change::State { .. } | Change::Name(_) => {}
-            Change::Remove => {
-                self.hard = Some(Arc::default());
-                self.entries_op = op;
-            }
+            Change::SetHardState(_)
+            | Change::SetVote(_)
+            | Change::SetCommit(_)
+            | Change::State { .. }
+            | Change::Name(_) => {}
             Change::Append(_)
             | Change::Truncate(_)
             | Change::Compact { .. }
-            | Change::StartAfter(_) => self.entries_op = op,
+            | Change::StartAfter(_)
+            | Change::Clear
+            | Change::Deferred(_)
+            | Change::Remove => self.entries_op = op,
         }
     }
 }
@@ -151,22 +153,41 @@ impl PendingGroups {
         Ok(group)
     }
 
-    /// Whether a batch must wait until earlier batches are visible. A compaction names the term of
-    /// an entry, and that term can only be checked once the entry is visible.
-    pub(super) fn must_wait_to_check_term(&self, batch: &Batch, visible: OpNo) -> bool {
-        batch.effects.as_slice().iter().any(|effect| {
-            matches!(effect.change, Change::Compact { .. })
-                && self.last_entries_op(effect.group) > visible
+    /// Whether a batch must wait until the tables show earlier batches of its groups. A compaction
+    /// names the term of an entry, which only the tables have. A deferred operation needs the whole group.
+    pub(super) fn must_wait_for_tables(&self, batch: &Batch, visible: OpNo) -> bool {
+        batch.effects.as_slice().iter().any(|Effect { group, change }| {
+            let tracked = || self.groups.get(*group);
+            match change {
+                Change::Compact { .. } => {
+                    tracked().is_some_and(|tracked| tracked.pending.entries_op > visible)
+                }
+                Change::Deferred(_) => {
+                    tracked().is_some_and(|tracked| tracked.ops.last() > visible)
+                }
+                _ => false,
+            }
         })
     }
 
-    fn last_entries_op(&self, group: GroupNo) -> OpNo {
-        self.groups.get(group).map(|tracked| tracked.pending.entries_op).unwrap_or_default()
+    /// Checks a batch against everything that was accepted before it, and records what it changes.
+    /// Adds the records of the hard states that the batch sets only in part. A refused batch changes
+    /// nothing in the log.
+    pub(super) fn check(
+        &mut self,
+        batch: &mut Batch,
+        context: &Context,
+    ) -> Result<Checked, Refusal> {
+        let checked = self.check_effects(batch, context);
+        if checked.is_err() {
+            self.undo();
+        }
+        self.undo.clear();
+        checked
     }
 
-    /// Checks a batch against everything that was accepted before it, and records what it changes.
-    /// A refused batch changes nothing.
-    pub(super) fn check(&mut self, batch: &Batch, context: &Context) -> Result<Checked, Refusal> {
+    #[inline(always)]
+    fn check_effects(&mut self, batch: &mut Batch, context: &Context) -> Result<Checked, Refusal> {
         check_size(&batch.payload)?;
         if batch.largest_bytes as u64 > self.entry_bytes_max {
             let limit = usize::try_from(self.entry_bytes_max).unwrap_or(usize::MAX);
@@ -174,20 +195,38 @@ impl PendingGroups {
         }
         let mut checked = Checked::default();
         for effect in batch.effects.as_slice() {
-            if let Err(refusal) = self.check_effect(effect, context, &mut checked) {
-                self.undo();
-                return Err(refusal);
-            }
+            self.check_effect(effect, context, &mut checked)?;
+        }
+        if batch.added_bytes > 0 {
+            self.add_hard_states(batch)?;
         }
         let count = (self.count + checked.added_groups).saturating_sub(checked.removed_groups);
         // A log that already has more groups than the limit may keep them, but may not gain more.
         if count > self.groups_max.max(self.count) {
-            self.undo();
             return Err(Refusal::TooManyGroups { limit: self.groups_max });
         }
         self.count = count;
-        self.undo.clear();
         Ok(checked)
+    }
+
+    /// The format has one record for term, vote and commit index. It is added at the end of a checked
+    /// batch, with the values that the group has after that batch.
+    fn add_hard_states(&self, batch: &mut Batch) -> Result<(), TooLarge> {
+        let mut previous_group = None;
+        for Effect { group, change } in batch.effects.as_slice() {
+            if !change.needs_hard_state_record() || previous_group == Some(*group) {
+                continue;
+            }
+            previous_group = Some(*group);
+            if let Some(TrackedGroup { pending, .. }) = self.groups.get(*group)
+                && pending.extent.is_some_and(|extent| extent.exists)
+                && let Some(hard) = &pending.hard
+            {
+                batch.payload.hard_state(*group, hard)?;
+            }
+        }
+        batch.added_bytes = 0;
+        check_size(&batch.payload)
     }
 
     /// Rolls back the changes of a refused batch.
@@ -230,8 +269,14 @@ impl PendingGroups {
         }
         let after = extent_after(effect, before, known, context)?;
 
-        let sets_hard_state = matches!(change, Change::SetHardState(_));
-        let changes_vote = changes_vote(effect, known, tables);
+        let hard_before = || {
+            let pending = known.and_then(|known| known.hard.as_deref());
+            pending.or_else(|| tables.group(group).map(|group| &group.hard))
+        };
+        let hard_after = hard_state_after(change, hard_before);
+        let changes_vote = changes_vote(change, hard_before);
+        let sets_hard_state =
+            matches!(change, Change::SetHardState(_) | Change::SetVote(_) | Change::SetCommit(_));
         // A batch that repeats a term or a vote which is not durable yet must be synced too.
         let repeats_unsynced_vote =
             sets_hard_state && known.is_some_and(|known| known.vote_op > context.durable);
@@ -244,6 +289,9 @@ impl PendingGroups {
         };
         self.undo.push((group, pending.clone()));
         pending.record(change, after, context.op);
+        if hard_after.is_some() {
+            pending.hard = hard_after;
+        }
         if changes_vote {
             pending.vote_op = context.op;
         }
@@ -321,15 +369,41 @@ fn extent_after(
     before.after(effect, term_at)
 }
 
-/// Whether an effect changes its group's term or vote, or a stable key, which may hold either.
+/// The hard state of a group after `change`; `None` if the change neither sets nor repeats it. `before`
+/// returns `None` for a group that the same batch creates.
 #[inline(always)]
-fn changes_vote(effect: &Effect, known: Option<&Pending>, tables: &Tables) -> bool {
-    match &effect.change {
+fn hard_state_after<'h>(
+    change: &Change,
+    before: impl Fn() -> Option<&'h HardState>,
+) -> Option<Arc<HardState>> {
+    let after = match change {
+        Change::SetHardState(hard) => return Some(Arc::clone(hard)),
+        Change::SetVote(hard) => {
+            let commit = before().and_then(|before| before.commit);
+            HardState { commit, ..HardState::clone(hard) }
+        }
+        Change::SetCommit(commit) => {
+            HardState { commit: *commit, ..before().cloned().unwrap_or_default() }
+        }
+        // A snapshot marker raises the commit index, if the group has one.
+        Change::Compact { through, may_pass_end: true, .. } => {
+            let before = before()?;
+            HardState { commit: Some(before.commit?.max(through.index)), ..before.clone() }
+        }
+        Change::Clear => before().cloned().unwrap_or_default(),
+        Change::Remove => HardState::default(),
+        _ => return None,
+    };
+    Some(Arc::new(after))
+}
+
+/// Whether `change` alters its group's term or vote, or a stable key, which may hold either.
+#[inline(always)]
+fn changes_vote<'h>(change: &Change, before: impl Fn() -> Option<&'h HardState>) -> bool {
+    match change {
         Change::State { part, .. } => matches!(**part, StatePart::Key(_)),
-        Change::SetHardState(new) => {
-            let pending = known.and_then(|known| known.hard.as_deref());
-            let old = pending.or_else(|| tables.group(effect.group).map(|group| &group.hard));
-            old.is_none_or(|old| old.term != new.term || old.vote != new.vote)
+        Change::SetHardState(new) | Change::SetVote(new) => {
+            before().is_none_or(|old| old.term != new.term || old.vote != new.vote)
         }
         _ => false,
     }

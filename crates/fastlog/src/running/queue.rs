@@ -46,7 +46,7 @@ impl Amount {
     }
 
     pub(super) fn of(batch: &Batch) -> Amount {
-        Amount::new(batch.entries, batch.payload.bytes().len())
+        Amount::new(batch.entries, batch.bytes())
     }
 
     fn plus(self, other: Amount) -> Amount {

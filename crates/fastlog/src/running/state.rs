@@ -168,7 +168,7 @@ impl State {
         !self.must_wait_to_check_size(batch)
             && self.queue.has_room_for(batch)
             && self.fits_on_disk(batch)
-            && !self.pending.must_wait_to_check_term(batch, self.last_visible())
+            && !self.pending.must_wait_for_tables(batch, self.last_visible())
     }
 
     /// Checks a batch, assigns it an operation number and a position in the log, and queues it. In
@@ -182,6 +182,9 @@ impl State {
         batch: &mut Batch,
         submission: Submission,
     ) -> Result<Receipt, Error> {
+        if batch.has_deferred() {
+            *batch = self.tables.complete(batch)?;
+        }
         let demand = self.demand(batch);
         self.check_state_size(demand)?;
         let op = OpNo(self.progress.marks.accepted.0 + 1);

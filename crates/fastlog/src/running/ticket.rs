@@ -1,6 +1,7 @@
 //! [`Ticket`]: waits for an accepted batch by blocking, with a callback or as a future.
 
-use std::future::Future;
+use std::fmt;
+use std::future::{Future, IntoFuture};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,7 +24,7 @@ use crate::support::watermarks::OpNo;
 /// A batch that only moves commit indexes waits for the next flush, and causes none. Each way to
 /// wait for it, and [`Ticket::outcome`], makes it an ordinary batch.
 ///
-/// [`Ticket::wait`] waits for the acknowledgement. The other ways to wait take a `mark`, the stage
+/// [`Ticket::wait`] and `ticket.await` wait for the acknowledgement. The other ways to wait take a `mark`, the stage
 /// to wait for (accepted, written or durable): [`Ticket::wait_for`] blocks, [`Ticket::wait_until`]
 /// blocks until a deadline, [`Ticket::when`] calls a callback, and [`Ticket::reaching`] returns a
 /// future that works with any executor.
@@ -76,7 +77,8 @@ impl Ticket {
         self.wait_for(ack)
     }
 
-    /// Waits until the operation has reached `mark`, regardless of when it is acknowledged.
+    /// Waits until the operation has reached `mark`, regardless of when it is acknowledged. At level
+    /// -1, a wait for [`Ack::Durable`] takes three syncs, because it also records the sync point.
     ///
     /// # Errors
     /// As [`Ticket::wait`].
@@ -138,6 +140,22 @@ impl Ticket {
     }
 }
 
+/// Waits for the acknowledgement, as [`Ticket::wait`] does, but without blocking the thread.
+impl IntoFuture for Ticket {
+    type Output = Result<(), Error>;
+    type IntoFuture = Reaching;
+
+    fn into_future(self) -> Reaching {
+        self.reaching(self.ack())
+    }
+}
+
+impl fmt::Debug for Ticket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ticket").field("op", &self.op()).field("ack", &self.ack()).finish()
+    }
+}
+
 impl Drop for Ticket {
     fn drop(&mut self) {
         // A background thread must write the batch now, because no caller will wait for it. With
@@ -160,6 +178,12 @@ pub struct Reaching {
     shared: Arc<Mutex<Reached>>,
     /// Hands the batch's error to the log if the future is dropped without having returned it.
     ticket: Ticket,
+}
+
+impl fmt::Debug for Reaching {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reaching").field("op", &self.ticket.op()).finish_non_exhaustive()
+    }
 }
 
 impl Future for Reaching {

@@ -3,18 +3,28 @@
 //!
 //! A batch contains each operation twice: as an encoded record for the file, and as an effect,
 //! which the log checks before it accepts the batch.
+//!
+//! Some operations depend on what the log has accepted before them, so the log encodes them when it
+//! accepts the batch. A part of the hard state gets its record at the end of the batch. The other
+//! such operations are [`Deferred`].
 
+mod deferred;
 mod extent;
 
 use std::sync::Arc;
 
 use crate::error::Refusal;
-use crate::format::{GroupNo, Payload, len_of};
+use crate::format::{GroupNo, Payload, check_candidate, check_snapshot, len_of};
 use crate::tables::base_bytes::{key_bytes, name_bytes, snapshot_bytes};
+pub(crate) use crate::tables::batch::deferred::{Deferred, DeferredOp};
 pub(crate) use crate::tables::batch::extent::GroupExtent;
 use raftlog_model::{
-    Entry, GroupId, HardState, IndexRange, LogId, LogIndex, SnapshotNote, StableValue,
+    Entry, GroupId, HardState, IndexRange, LogId, LogIndex, SnapshotNote, StableValue, Term, Vote,
 };
+
+/// The most that a record of a hard state or a snapshot takes in a frame of its own, without its
+/// variable parts.
+const RECORD_BYTES_MAX: usize = 96;
 
 /// Confirms that the state machine has applied all entries through an index and has synced them to
 /// its own store. The log drops entries only with this confirmation.
@@ -34,14 +44,14 @@ impl AppliedAndSynced {
 }
 
 /// One operation of a batch, in the form that the log checks.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Effect {
     pub(crate) group: GroupNo,
     pub(crate) change: Change,
 }
 
 /// What an operation changes in its group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) enum Change {
     /// Adds the entries in this range, first removing all existing entries from its start onwards.
     Append(IndexRange),
@@ -59,6 +69,13 @@ pub(crate) enum Change {
     StartAfter(LogId),
     /// Replaces term, vote and commit index.
     SetHardState(Arc<HardState>),
+    /// Replaces term and vote with those of this hard state.
+    SetVote(Arc<HardState>),
+    SetCommit(Option<LogIndex>),
+    /// Removes all entries, the compaction and the snapshot note.
+    Clear,
+    /// Is replaced by other changes before the batch is checked.
+    Deferred(Box<Deferred>),
     /// Sets or removes a part of the group's state, which then takes `bytes` in a base.
     State {
         part: Box<StatePart>,
@@ -67,6 +84,13 @@ pub(crate) enum Change {
     /// Creates a group, or changes its name.
     Name(GroupId),
     Remove,
+}
+
+impl Change {
+    /// Whether the log must add a record with the group's whole hard state to the batch.
+    pub(crate) fn needs_hard_state_record(&self) -> bool {
+        matches!(self, Change::SetVote(_) | Change::SetCommit(_) | Change::Clear)
+    }
 }
 
 /// The parts of a group's state that vary in size.
@@ -90,13 +114,16 @@ pub(crate) enum Effects {
 
 impl Effects {
     #[inline]
-    fn push(&mut self, group: GroupNo, change: Change) {
+    pub(super) fn push(&mut self, group: GroupNo, change: Change) {
         let effect = Effect { group, change };
-        match self {
-            Effects::None => *self = Effects::One(effect),
-            Effects::One(first) => *self = Effects::Many(vec![first.clone(), effect]),
-            Effects::Many(all) => all.push(effect),
-        }
+        *self = match std::mem::take(self) {
+            Effects::None => Effects::One(effect),
+            Effects::One(first) => Effects::Many(vec![first, effect]),
+            Effects::Many(mut all) => {
+                all.push(effect);
+                Effects::Many(all)
+            }
+        };
     }
 
     pub(crate) fn as_slice(&self) -> &[Effect] {
@@ -119,6 +146,9 @@ pub struct Batch {
     pub(crate) largest_bytes: usize,
     /// Whether the batch may change the size of a base.
     pub(crate) changes_base: bool,
+    /// About how many bytes the log adds to `payload` when it accepts the batch. This excludes the
+    /// state of cleared groups, which only the log knows.
+    pub(crate) added_bytes: usize,
 }
 
 impl Batch {
@@ -132,11 +162,38 @@ impl Batch {
         self.effects.as_slice().is_empty()
     }
 
-    /// Whether the batch contains a truncation, a compaction or a group removal.
+    /// About how many bytes the batch takes in the file.
+    #[inline]
+    pub(crate) fn bytes(&self) -> usize {
+        self.payload.bytes().len() + self.added_bytes
+    }
+
+    /// Whether the batch has an operation whose purpose is to remove entries.
     pub(crate) fn removes_entries(&self) -> bool {
         self.effects.as_slice().iter().any(|effect| {
-            matches!(effect.change, Change::Truncate(_) | Change::Compact { .. } | Change::Remove)
+            matches!(
+                effect.change,
+                Change::Truncate(_)
+                    | Change::Compact { .. }
+                    | Change::Clear
+                    | Change::Deferred(_)
+                    | Change::Remove
+            )
         })
+    }
+
+    /// Whether the batch has a [`Deferred`] operation.
+    #[inline]
+    pub(crate) fn has_deferred(&self) -> bool {
+        let is_deferred = |effect: &Effect| matches!(effect.change, Change::Deferred(_));
+        self.added_bytes > 0 && self.effects.as_slice().iter().any(is_deferred)
+    }
+
+    fn defer(&mut self, group: GroupNo, op: DeferredOp) {
+        let records_before = std::mem::take(&mut self.payload);
+        self.added_bytes += records_before.bytes().len() + RECORD_BYTES_MAX;
+        self.effects.push(group, Change::Deferred(Box::new(Deferred { records_before, op })));
+        self.changes_base = true;
     }
 
     fn set_state(&mut self, group: GroupNo, part: StatePart, bytes: u64) {
@@ -146,6 +203,13 @@ impl Batch {
 
     /// Appends entries with consecutive indexes. Existing entries at or after the first new index
     /// are removed, because in Raft a leader overwrites conflicting entries.
+    ///
+    /// Unlike an insert into a table, this removes the later entries even if the new ones equal those
+    /// in the log, and even if they are committed. So a follower must skip the entries that it has
+    /// already.
+    ///
+    /// The log refuses an append that would leave a hole, or that begins at a compacted index. A group
+    /// that has no entries and was never compacted may begin at any index. Terms are not checked.
     ///
     /// # Errors
     /// `NotConsecutive`, or `TooLarge` for an entry that the format cannot hold. The batch is left
@@ -171,7 +235,8 @@ impl Batch {
         Ok(())
     }
 
-    /// Removes all entries from `first_removed` on. It is not an error if there are none.
+    /// Removes all entries from `first_removed` on. It is not an error if there are none, but the
+    /// batch is refused if `first_removed` is compacted. See also [`Batch::clear`].
     pub fn truncate(&mut self, group: GroupNo, first_removed: LogIndex) {
         self.payload.truncation(group, first_removed);
         self.effects.push(group, Change::Truncate(first_removed));
@@ -179,6 +244,10 @@ impl Batch {
 
     /// Removes all entries up to and including `through`, which must be in the log. The log then
     /// starts after it.
+    ///
+    /// The batch is refused if `through` is already compacted or beyond the end, or if that entry has
+    /// another term. The term is not checked if this batch has already changed the group's entries.
+    /// [`Batch::install_snapshot`] may be repeated.
     pub fn compact(&mut self, group: GroupNo, through: LogId, applied: AppliedAndSynced) {
         self.payload.compaction(group, through);
         let applied = applied.0;
@@ -188,7 +257,8 @@ impl Batch {
     /// Records a snapshot that replaces all entries up to and including its index. The index may be
     /// beyond the end of the log. Entries after the index stay. If the entry at that index has a
     /// different term than the snapshot, the batch is refused: a follower must truncate its log
-    /// first.
+    /// first. It is also refused if the index is already compacted. [`Batch::install_snapshot`] handles
+    /// both cases.
     ///
     /// # Errors
     /// `TooLarge`.
@@ -198,12 +268,62 @@ impl Batch {
         snapshot: &SnapshotNote,
         applied: AppliedAndSynced,
     ) -> Result<(), Refusal> {
+        self.add_marker(group, snapshot, applied, snapshot.term)
+    }
+
+    /// Like [`Batch::snapshot_marker`]. The log expects `entry_term` in the entry at the snapshot's index.
+    fn add_marker(
+        &mut self,
+        group: GroupNo,
+        snapshot: &SnapshotNote,
+        applied: AppliedAndSynced,
+        entry_term: Term,
+    ) -> Result<(), Refusal> {
         self.payload.snapshot_marker(group, snapshot)?;
-        let through = LogId { index: snapshot.index, term: snapshot.term };
+        let through = LogId { index: snapshot.index, term: entry_term };
         let applied = applied.0;
         self.effects.push(group, Change::Compact { through, applied, may_pass_end: true });
         self.set_state(group, StatePart::Snapshot, snapshot_bytes(snapshot));
         Ok(())
+    }
+
+    /// Installs a snapshot as Raft prescribes. It needs no read before it, and may be repeated.
+    ///
+    /// | the log | afterwards |
+    /// |---|---|
+    /// | has the snapshot's last entry | begins after that entry, and keeps the later ones |
+    /// | has another term at that index, or ends before it | is empty, and continues after the snapshot |
+    /// | already begins after the snapshot | keeps all its entries |
+    ///
+    /// In the first two cases, a lower commit index is raised to the snapshot's index. The snapshot
+    /// becomes the group's snapshot note, unless the group has a newer one. An entry that was converted
+    /// without its term has the term 0, and matches every snapshot.
+    ///
+    /// With disk first, [`FastLog::submit`](crate::FastLog::submit) first waits until the group's
+    /// earlier batches are written.
+    ///
+    /// # Errors
+    /// `TooLarge`.
+    pub fn install_snapshot(
+        &mut self,
+        group: GroupNo,
+        snapshot: &SnapshotNote,
+        applied: AppliedAndSynced,
+    ) -> Result<(), Refusal> {
+        check_snapshot(snapshot)?;
+        self.added_bytes += usize::try_from(snapshot_bytes(snapshot)).unwrap_or_default();
+        self.defer(group, DeferredOp::Install { snapshot: snapshot.clone(), applied });
+        Ok(())
+    }
+
+    /// Removes all entries, the compaction and the snapshot note, so that the next entry may have any
+    /// index. The group keeps its number, its name, its HardState and its stable keys. If you store a
+    /// commit index, lower it in the same batch, or `raftlog verify` reports lost committed entries.
+    ///
+    /// With disk first, [`FastLog::submit`](crate::FastLog::submit) first waits until the group's
+    /// earlier batches are written.
+    pub fn clear(&mut self, group: GroupNo) {
+        self.defer(group, DeferredOp::Clear);
     }
 
     /// Records the newest snapshot without removing entries.
@@ -226,7 +346,12 @@ impl Batch {
         self.effects.push(group, Change::StartAfter(last_dropped));
     }
 
-    /// Replaces term, vote and commit index.
+    /// Replaces term, vote and commit index. The log does not check Raft's rules: it accepts a lower
+    /// term, and a second vote in a term.
+    ///
+    /// `hard` must come from your own copy, and not from [`FastLog::state`](crate::FastLog::state),
+    /// which may lack a vote that is still queued. [`Batch::term_and_vote`] and [`Batch::commit_index`]
+    /// need no copy.
     ///
     /// # Errors
     /// `TooLarge`.
@@ -234,6 +359,31 @@ impl Batch {
         self.payload.hard_state(group, hard)?;
         self.effects.push(group, Change::SetHardState(Arc::new(hard.clone())));
         Ok(())
+    }
+
+    /// Replaces term and vote, and keeps the commit index of all batches that were accepted before
+    /// this one. As with [`Batch::hard_state`], Raft's rules are not checked.
+    ///
+    /// # Errors
+    /// `TooLarge`.
+    pub fn term_and_vote(
+        &mut self,
+        group: GroupNo,
+        term: Term,
+        vote: Option<Vote>,
+    ) -> Result<(), Refusal> {
+        let candidate_bytes = check_candidate(vote.as_ref())?;
+        self.added_bytes += RECORD_BYTES_MAX + candidate_bytes;
+        let hard = HardState { term: Some(term), vote, commit: None };
+        self.effects.push(group, Change::SetVote(Arc::new(hard)));
+        Ok(())
+    }
+
+    /// Replaces the commit index, and keeps the term and vote of all batches that were accepted before
+    /// this one. `None` removes it. Alone in a batch that nobody waits for, this costs no sync.
+    pub fn commit_index(&mut self, group: GroupNo, index: impl Into<Option<LogIndex>>) {
+        self.added_bytes += RECORD_BYTES_MAX;
+        self.effects.push(group, Change::SetCommit(index.into()));
     }
 
     /// Sets a stable key: a key-value pair that the group stores besides its entries.

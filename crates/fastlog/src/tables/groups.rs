@@ -6,10 +6,12 @@
 //! | `group` | the state of one group |
 //! | `records` | applies records |
 //! | `base` | applies a base, the batch with the complete state of all groups |
+//! | `completion` | encodes the operations of a batch that depend on the state of their group |
 //! | `sizes` | counts the bytes of the live entries and of a base, for a running log |
 //! | `history` | keeps compacted entries, for a log that is read together with its archive |
 
 mod base;
+mod completion;
 mod group;
 mod history;
 mod records;
@@ -63,6 +65,9 @@ pub(crate) struct Tables {
     pub(crate) may_lack_base: bool,
     /// The highest number that was ever assigned to a group.
     pub(crate) highest_group: GroupNo,
+    /// The group that was removed since the last record that named a group. If the next such record
+    /// names it again, the group was cleared.
+    last_removed: Option<GroupNo>,
     /// About how many bytes a base takes.
     pub(crate) state_bytes: u64,
     pub(crate) live: LiveBytes,
@@ -88,6 +93,7 @@ impl Tables {
             hidden_history: BTreeMap::new(),
             may_lack_base: false,
             highest_group: GroupNo(0),
+            last_removed: None,
             state_bytes: 0,
             live: LiveBytes::default(),
             is_counting: false,

@@ -36,7 +36,7 @@ impl State {
     pub(in crate::running) fn fits_on_disk(&self, batch: &Batch) -> bool {
         let room_bytes = self.space.room.bytes;
         // The usual case needs no `Demand`.
-        if !batch.changes_base && batch.payload.bytes().len() as u64 <= room_bytes {
+        if !batch.changes_base && batch.bytes() as u64 <= room_bytes {
             return true;
         }
         let demand = self.demand(batch);

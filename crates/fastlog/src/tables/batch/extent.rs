@@ -42,7 +42,12 @@ impl GroupExtent {
                 }
                 Ok(GroupExtent { compacted: Some(last_dropped.index), ..self })
             }
-            Change::SetHardState(_) | Change::State { .. } => Ok(self),
+            Change::Clear => Ok(GroupExtent { bounds: None, compacted: None, ..self }),
+            Change::SetHardState(_)
+            | Change::SetVote(_)
+            | Change::SetCommit(_)
+            | Change::State { .. }
+            | Change::Deferred(_) => Ok(self),
             Change::Name(_) => Ok(GroupExtent { exists: true, ..self }),
             Change::Remove => Ok(GroupExtent::default()),
         }

@@ -181,6 +181,7 @@ impl Tables {
         };
         let group = self.groups.get_or_default(number);
         if let Some(previous) = previous {
+            group.was_cleared = previous.was_cleared || group.was_cleared_since(&previous);
             // A base has no entries, so they come from the group that it replaces.
             group.entries = previous.entries;
             group.bounds = previous.bounds;

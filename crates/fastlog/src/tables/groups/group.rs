@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::format::FramePlace;
+use crate::format::{FramePlace, Op};
 use crate::tables::base_bytes::key_bytes;
 use crate::tables::index::{EntryIndex, Span};
 use raftlog_model::{
@@ -43,6 +43,8 @@ pub(crate) struct Group {
     truncations: Vec<Truncation>,
     /// Whether entries of this group were copied forward.
     pub(super) has_copies: bool,
+    /// Whether the files may have a compaction or a snapshot note from before the group was cleared.
+    pub(crate) was_cleared: bool,
 }
 
 /// A record that removed entries from the end of a group, or replaced them.
@@ -68,7 +70,56 @@ impl Group {
         (state, Arc::clone(&self.stable))
     }
 
-    pub(crate) fn has_key(&self, key: &[u8]) -> bool {
+    /// A copy with an empty index.
+    pub(super) fn without_entries(&self) -> Group {
+        Group {
+            id: self.id.clone(),
+            schema: self.schema.clone(),
+            note: self.note.clone(),
+            hard: self.hard.clone(),
+            stable: Arc::clone(&self.stable),
+            compacted: self.compacted,
+            snapshot: self.snapshot.clone(),
+            bounds: self.bounds,
+            stable_bytes: self.stable_bytes,
+            ..Group::default()
+        }
+    }
+
+    /// The first entry, or else the index after the last compacted one.
+    pub(crate) fn first_index(&self) -> Option<LogIndex> {
+        self.bounds.map(IndexRange::first).or_else(|| self.compacted?.index.next())
+    }
+
+    /// The last entry, or else the last compacted one.
+    pub(crate) fn last_index(&self) -> Option<LogIndex> {
+        self.bounds.map(IndexRange::last).or(self.compacted.map(|last| last.index))
+    }
+
+    /// Records that a record in `frame` has cleared this group. A reader of the old entries must
+    /// not continue with the new ones.
+    pub(super) fn mark_as_cleared(&mut self, frame: FramePlace) {
+        self.truncations = vec![Truncation { frame, first_removed: LogIndex(0) }];
+        self.was_cleared = true;
+    }
+
+    /// Whether this group can only follow from `earlier` if it was cleared in between.
+    pub(super) fn was_cleared_since(&self, earlier: &Group) -> bool {
+        let start = |group: &Group| group.compacted.map(|last| last.index);
+        start(self) < start(earlier) || (self.snapshot.is_none() && earlier.snapshot.is_some())
+    }
+
+    /// Whether the key, the compaction or the snapshot note that `op` has set was removed later.
+    pub(crate) fn lacks_what_is_set_by(&self, op: &Op<'_>) -> bool {
+        match op {
+            Op::StablePut { key, .. } => !self.has_key(key),
+            Op::Compaction(_) => self.compacted.is_none() && self.history_end.is_none(),
+            Op::SnapshotMarker(_) | Op::SnapshotNote(_) => self.snapshot.is_none(),
+            _ => false,
+        }
+    }
+
+    pub(super) fn has_key(&self, key: &[u8]) -> bool {
         self.stable.contains_key(key)
     }
 

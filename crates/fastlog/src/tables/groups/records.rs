@@ -103,8 +103,16 @@ impl Tables {
         let keeps_history = self.keeps_history && !self.base.is_in_batch();
         match record.op {
             Op::Base { oldest_needed, .. } => self.begin_base(oldest_needed),
-            Op::Group { id, schema, note } => self.name_group(number, id, schema, note),
-            Op::GroupRemoval => self.remove_group(number),
+            Op::Group { id, schema, note } => {
+                self.name_group(number, id, schema, note);
+                if self.last_removed.take() == Some(number) {
+                    self.group_mut(number)?.mark_as_cleared(place);
+                }
+            }
+            Op::GroupRemoval => {
+                self.remove_group(number);
+                self.last_removed = Some(number);
+            }
             Op::Bounds(bounds) => self.apply_bounds(number, bounds)?,
             Op::Compaction(through) if self.base_keeps_history() => {
                 self.base.defer_compaction(number, through);

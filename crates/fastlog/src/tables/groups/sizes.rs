@@ -6,7 +6,7 @@ use super::{Group, Tables};
 use crate::error::ApplyError;
 use crate::format::{EntriesRecord, FramePlace, GroupNo, SegmentNo};
 use crate::tables::base_bytes::{key_bytes, name_bytes, snapshot_bytes};
-use crate::tables::batch::{Batch, Change, Effect, StatePart};
+use crate::tables::batch::{Batch, Change, DeferredOp, Effect, StatePart};
 use crate::tables::index::spans_of;
 use crate::tables::live_bytes::LiveBytes;
 use raftlog_model::{IndexRange, LogIndex};
@@ -105,6 +105,20 @@ impl Tables {
         })
     }
 
+    /// About how many bytes of names and keys the log must write again to clear the groups of `batch`.
+    pub(crate) fn bytes_to_clear(&self, batch: &Batch) -> u64 {
+        let mut bytes = 0;
+        for Effect { group, change } in batch.effects.as_slice() {
+            if let Change::Deferred(deferred) = change
+                && matches!(deferred.op, DeferredOp::Clear)
+                && let Some(group) = self.group(*group)
+            {
+                bytes += group.bytes_of(&StatePart::Name) + group.stable_bytes;
+            }
+        }
+        bytes
+    }
+
     /// What [`Tables::state_bytes`] would be after `batch`.
     pub(crate) fn state_bytes_after(&self, batch: &Batch) -> u64 {
         // A batch may set a part several times, and only the last time counts.
@@ -113,7 +127,14 @@ impl Tables {
         for Effect { group, change } in batch.effects.as_slice() {
             match change {
                 Change::State { part, bytes } => {
-                    new_sizes.insert((*group, part), *bytes);
+                    new_sizes.insert((*group, &**part), *bytes);
+                }
+                Change::Deferred(deferred) => {
+                    let bytes = match &deferred.op {
+                        DeferredOp::Install { snapshot, .. } => snapshot_bytes(snapshot),
+                        DeferredOp::Clear => 0,
+                    };
+                    new_sizes.insert((*group, &StatePart::Snapshot), bytes);
                 }
                 Change::Remove => {
                     removed_groups.insert(*group, self.group(*group));

@@ -35,7 +35,7 @@ impl Core {
             let mut is_done = true;
             let place = self.write_between_batches(Claim::Base, |tables| {
                 let mut base = Payload::default();
-                if number == 1 && tables.state_bytes <= step_bytes as u64 {
+                if number == 1 && !needs_parts(tables, removed, step_bytes) {
                     add_whole_base(&mut base, tables, removed)?;
                     return Ok(base);
                 }
@@ -60,6 +60,15 @@ impl Core {
         }
         Ok(begin.unwrap_or_default())
     }
+}
+
+/// Whether a base is written in parts. Parts only add to what a replay has seen. If a gap hides that a
+/// group was cleared, they would leave its old compaction in place, so the base must then be whole.
+fn needs_parts(tables: &Tables, removed: &Removed, step_bytes: usize) -> bool {
+    if tables.state_bytes <= step_bytes as u64 {
+        return false;
+    }
+    removed.gaps.is_empty() || !tables.groups.values().any(|group| group.was_cleared)
 }
 
 fn add_whole_base(base: &mut Payload, tables: &Tables, removed: &Removed) -> Result<(), TooLarge> {

@@ -21,7 +21,7 @@ impl Core {
     /// See [`LARGE_BATCH_BYTES`].
     #[inline(always)]
     pub(crate) fn measure_disk_if_large(&self, batch: &Batch) {
-        if batch.payload.bytes().len() >= LARGE_BATCH_BYTES {
+        if batch.bytes() >= LARGE_BATCH_BYTES {
             self.follow_free_space();
         }
     }
