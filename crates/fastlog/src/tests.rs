@@ -18,6 +18,7 @@ mod memory;
 mod modes;
 mod nonblocking;
 mod purges;
+mod raft_calls;
 mod range_reads;
 mod size_limit;
 mod spares;

@@ -135,6 +135,6 @@ fn a_segment_that_is_cut_behind_its_header_before_any_check_stops_the_log() {
     harm(&fs, OLDEST, Some(4096));
     churn(&log, 1);
     assert!(matches!(log.close(), Err(Error::Poisoned { .. })));
-    let error = sim_log(&fs, &options()).err().expect("damaged").to_string();
+    let error = sim_log(&fs, &options()).expect_err("damaged").to_string();
     assert!(error.ends_with(&format!("(in {OLDEST})")), "{error}");
 }

@@ -18,7 +18,7 @@ fn try_submit_hands_the_batch_back_until_a_flush_has_made_room() {
     let (fs, log, group) = fresh(&mode(Durability::High, Strategy::MemFirst, flush));
     let calls = fs.calls();
     let entries = [1, 2, 3, 4].map(|index| entry(index, 1, 9));
-    let batch = log.try_submit(append_batch(group, &entries)).expect("valid").err().expect("full");
+    let batch = log.try_submit(append_batch(group, &entries)).expect("valid").expect_err("full");
     assert_eq!((fs.calls(), log.term(group, LogIndex(1))), (calls, None));
     finish_due_work(&log);
     assert!(log.try_submit(batch).expect("valid").is_ok());
