@@ -52,6 +52,8 @@ pub(crate) struct Core {
     /// Incremented whenever operations make progress, provided that some thread is waiting for its
     /// own batch. Polling threads watch this counter without taking the lock.
     wakeups: AtomicU64,
+    /// Like `wakeups`, for the thread of [`Chore::Flush`](crate::running::chore::Chore::Flush).
+    flush_wakeups: AtomicU64,
     /// Wakes the log's own threads.
     chore_is_due: PerChore<Condvar>,
     syncs: Arc<Syncs>,
@@ -104,6 +106,7 @@ impl Core {
             runs: cache.runs(),
             progress_made: Condvar::new(),
             wakeups: AtomicU64::new(0),
+            flush_wakeups: AtomicU64::new(0),
             chore_is_due: PerChore::default(),
             syncs: Arc::clone(&writer.syncs),
             spares: Arc::clone(&writer.spares),

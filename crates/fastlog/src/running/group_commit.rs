@@ -23,8 +23,8 @@ const DELAY_PERIOD: Duration = Duration::from_secs(1);
 /// Uses the previous synced flush to decide how long to wait for batches, and whether to poll.
 #[derive(Default)]
 pub(crate) struct GroupCommit {
-    /// Minimum number of waiting threads for polling; `None` disables it.
-    min_threads_for_polling: Option<usize>,
+    /// `None` disables polling.
+    processors: Option<usize>,
     /// Number of threads that waited for the previous flush.
     threads: usize,
     /// When that flush ended, and how long it took.
@@ -41,8 +41,7 @@ impl GroupCommit {
     /// `processors` is `None` if threads must not poll.
     pub(crate) fn new(processors: Option<u32>) -> GroupCommit {
         let processors = processors.and_then(|count| usize::try_from(count).ok());
-        let min_threads = processors.map(|count| count.saturating_mul(THREADS_PER_PROCESSOR));
-        GroupCommit { min_threads_for_polling: min_threads, ..GroupCommit::default() }
+        GroupCommit { processors, ..GroupCommit::default() }
     }
 
     /// Records a synced flush for which `threads` threads waited.
@@ -67,12 +66,22 @@ impl GroupCommit {
     /// write the next flush. `None` if the thread should not poll: polling is disabled or paused,
     /// too few threads wait, or the previous flush was too slow.
     pub(crate) fn polls_until(&self) -> Option<Duration> {
-        let are_many = self.min_threads_for_polling.is_some_and(|from| self.threads >= from);
-        let is_paused = self.ended < self.paused_until;
-        if !are_many || is_paused || self.took > POLLED_FLUSH_MAX {
+        let are_many = self.threads >= self.processors?.saturating_mul(THREADS_PER_PROCESSOR);
+        if !are_many || !self.is_polling_worthwhile() {
             return None;
         }
         Some(self.ended.saturating_add(3 * self.took))
+    }
+
+    /// Whether the log's own thread may poll while it waits for batches. The writers must have another
+    /// processor.
+    pub(crate) fn flusher_may_poll(&self) -> bool {
+        self.processors.is_some_and(|count| count > 1) && self.is_polling_worthwhile()
+    }
+
+    fn is_polling_worthwhile(&self) -> bool {
+        let is_paused = self.ended < self.paused_until;
+        !is_paused && self.took <= POLLED_FLUSH_MAX
     }
 
     /// Records a poll that began at `begun`, should have ended by `until`, and ended at `now`.

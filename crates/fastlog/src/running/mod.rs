@@ -31,12 +31,13 @@
 //! | `queue` | The batches that wait for a flush, and when that flush is due |
 //! | `pending` | The state of each group after all accepted batches, against which new ones are checked |
 //! | `progress` | How far the operations have got, and which have failed |
-//! | `waiters` | The threads and callbacks that wait for operations (`watchers`, `group_commit`) |
+//! | `waiters` | The threads and callbacks that wait for operations (`watchers`), and how they share a sync (`group_commit`, `callback_commit`) |
 //! | `disk_space` | The room on the disk between two measurements |
 //! | `segments` | The size of each segment |
 //! | `chore` | The kinds of background work, and when their threads wake up |
 //! | `open` | Creates a log, or opens and recovers it |
 
+mod callback_commit;
 mod chore;
 pub(crate) mod core;
 mod disk_space;

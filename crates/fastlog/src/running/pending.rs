@@ -53,6 +53,8 @@ pub(crate) struct TrackedGroup {
     pending: Pending,
     /// The operations that determine the group's watermarks.
     ops: GroupOps,
+    /// The last operation that begins with this group, and is not a rider.
+    last_leading_op: OpNo,
 }
 
 /// What a batch is checked against, besides the pending state.
@@ -317,6 +319,12 @@ impl PendingGroups {
                 _ => {}
             }
         }
+    }
+
+    /// Records that `op` is the newest operation that begins with `group`. Returns the previous one.
+    pub(super) fn replace_leading_op(&mut self, group: GroupNo, op: OpNo) -> OpNo {
+        let tracked = self.groups.get_mut(group);
+        tracked.map_or(OpNo(0), |tracked| std::mem::replace(&mut tracked.last_leading_op, op))
     }
 
     /// Records that the tables show all accepted batches, and so have the names of all groups.

@@ -71,6 +71,8 @@ struct Rules {
     /// Whether a flush is due at once when somebody waits for it.
     follows_load: bool,
     is_memory_first: bool,
+    /// Whether the age of the oldest batch limits how long a flush is delayed.
+    needs_age: bool,
 }
 
 impl Rules {
@@ -85,6 +87,7 @@ impl Rules {
             flush_delay: Duration::ZERO,
             follows_load: options.follow_load,
             is_memory_first,
+            needs_age: false,
         };
         match settings.flush {
             // Writers that wait for the disk share a flush without any delay.
@@ -101,6 +104,8 @@ impl Rules {
                 }
             }
         }
+        let may_wait_for_callbacks = is_memory_first && promise.flush_to == Ack::Durable;
+        rules.needs_age = !rules.flush_delay.is_zero() || may_wait_for_callbacks;
         rules
     }
 }
@@ -118,9 +123,8 @@ pub(super) struct Queue {
     queued: Amount,
     /// The amount of the batches that a flush is writing.
     in_flight: Amount,
-    /// When the oldest queued batch was accepted. Only set if flushes are delayed, or if that batch
-    /// was accepted as a rider.
-    oldest_accepted_at: Duration,
+    /// When the oldest queued batch was accepted. Only set if its age matters.
+    pub(super) oldest_accepted_at: Duration,
     /// Whether the queue must be flushed without delay, unless it holds only riders.
     is_urgent: bool,
     /// After a flush whose batches were put back, the background thread waits until this time.
@@ -184,8 +188,7 @@ impl Queue {
 
     #[inline(always)]
     pub(super) fn push(&mut self, batch: Accepted, amount: Amount, clock: &mut MonotonicClock) {
-        let may_be_delayed = batch.rides || !self.rules.flush_delay.is_zero();
-        if self.batches.is_empty() && may_be_delayed {
+        if self.batches.is_empty() && (batch.rides || self.rules.needs_age) {
             self.oldest_accepted_at = clock.now();
         }
         self.queued = self.queued.plus(amount);

@@ -18,6 +18,7 @@ use crate::format::{FRAMES_OFFSET, FramePlace, GroupNo, Payload};
 use crate::options::{Options, Stepping};
 use crate::policy::{Ack, Promise};
 use crate::read::cache::FrameCache;
+use crate::running::callback_commit::{CallbackCommit, PreviousBatch};
 use crate::running::chore::ChoreThreads;
 use crate::running::disk_space::{DiskSpace, FixedSizes};
 use crate::running::group_commit::GroupCommit;
@@ -113,8 +114,11 @@ impl State {
         tables.begin_counting();
         let segments = Segments::new(segments, writer.end());
         let space = measure_space(&mut writer, &tables, &segments, settings.segment_bytes);
-        let may_poll = options.follow_load && options.stepping == Stepping::Thread;
-        let group_commit = GroupCommit::new(if may_poll { processors() } else { None });
+        let adapts_to_writers = options.follow_load && options.stepping == Stepping::Thread;
+        let group_commit = GroupCommit::new(if adapts_to_writers { processors() } else { None });
+        // Below level 1, a flush has no sync to share.
+        let waits_for_callbacks = adapts_to_writers && promise.flush_to == Ack::Durable;
+        let callback_commit = waits_for_callbacks.then(CallbackCommit::default);
         State {
             promise,
             files: Arc::clone(&writer.files),
@@ -127,7 +131,7 @@ impl State {
             queue: Queue::new(promise, &settings, options),
             tail: writer.tail(),
             writer: Some(Box::new(writer)),
-            waiters: Waiters::new(group_commit),
+            waiters: Waiters::new(group_commit, callback_commit),
             segments,
             space,
             purging: Purging::default(),
@@ -229,6 +233,9 @@ impl State {
             self.make_visible(&accepted)?;
         }
         self.queue.push(accepted, amount, &mut self.clock);
+        if !rides {
+            self.count_for_callback_commit(batch, op);
+        }
 
         if ack > self.promise.ack {
             // A vote, for example, is acknowledged at a later mark than is usual in this mode. It
@@ -240,6 +247,22 @@ impl State {
             self.record_waiter(op, mark);
         }
         Ok(Receipt { op, ack, failure: Arc::clone(&self.progress.failure), rides })
+    }
+
+    /// A batch for several groups has one writer, so it counts only for its first group.
+    #[inline(always)]
+    fn count_for_callback_commit(&mut self, batch: &Batch, op: OpNo) {
+        let Some(commit) = &mut self.waiters.callback_commit else { return };
+        let Some(effect) = batch.effects.as_slice().first() else { return };
+        let previous_op = self.pending.replace_leading_op(effect.group, op);
+        let previous = if previous_op > self.progress.flushing {
+            PreviousBatch::Queued
+        } else if previous_op > self.progress.marks.written {
+            PreviousBatch::InFlight
+        } else {
+            PreviousBatch::Written
+        };
+        commit.record_batch(previous, || self.clock.now());
     }
 
     /// Accepts a base or the copies of a purge, and returns the place of that batch. The queue must be
@@ -296,6 +319,26 @@ impl State {
         if self.clock.now() < until { Some(until) } else { None }
     }
 
+    /// When the log's own thread is to flush: zero means now, and `None` means that the queue is empty.
+    pub(super) fn background_flush_due(&self) -> Option<Duration> {
+        let due = self.queue.flush_due()?.max(self.queue.retry_at);
+        let Some(commit) = &self.waiters.callback_commit else { return Some(due) };
+        let Some(mut until) = commit.delays_flush_until() else { return Some(due) };
+        if self.promise.is_memory_first() {
+            // The promise lets an entry wait for one flush before its own begins, and no longer.
+            until = until.min(self.queue.oldest_accepted_at.saturating_add(commit.longest));
+        }
+        Some(due.max(until))
+    }
+
+    /// The time until which the log's own thread polls for batches instead of sleeping.
+    pub(super) fn background_flush_polls_until(&self) -> Option<Duration> {
+        if self.writer.is_none() || !self.waiters.group_commit.flusher_may_poll() {
+            return None;
+        }
+        self.waiters.callback_commit.as_ref()?.expects_batches_until()
+    }
+
     /// Whether a purge must flush first. This is so in two cases: the caller of the purge may have
     /// submitted a compaction that is not visible yet, or batches are queued and no other thread is
     /// about to flush them.
@@ -309,6 +352,9 @@ impl State {
     pub(super) fn take_queued(&mut self) -> Vec<Accepted> {
         if self.queue.flush_skips_sync() {
             self.progress.skipped_sync_at = self.clock.now();
+        }
+        if let Some(commit) = &mut self.waiters.callback_commit {
+            commit.begin_flush();
         }
         self.progress.flushing = self.progress.marks.accepted;
         self.queue.take()

@@ -31,13 +31,14 @@ use crate::support::watermarks::OpNo;
 pub struct Ticket {
     core: Arc<Core>,
     receipt: Receipt,
-    /// Whether the ticket has returned the batch's error, or has a callback that will receive it.
-    reports_error: AtomicBool,
+    /// Whether the log need not learn that the ticket is dropped: the caller has seen the batch
+    /// written or failed, or has a callback that will.
+    is_settled: AtomicBool,
 }
 
 impl Ticket {
     pub(crate) fn new(core: &Arc<Core>, receipt: Receipt) -> Ticket {
-        Ticket { core: Arc::clone(core), receipt, reports_error: AtomicBool::new(false) }
+        Ticket { core: Arc::clone(core), receipt, is_settled: AtomicBool::new(false) }
     }
 
     /// The operation number. Operations are numbered in the order in which they are accepted.
@@ -60,7 +61,7 @@ impl Ticket {
             }
             return Some(Ok(()));
         }
-        self.report(self.core.outcome(&self.receipt))
+        self.report(self.ack(), self.core.outcome(&self.receipt))
     }
 
     /// Waits for the acknowledgement. The first thread to wait flushes on behalf of all waiters.
@@ -84,7 +85,8 @@ impl Ticket {
     /// As [`Ticket::wait`].
     pub fn wait_for(&self, mark: Ack) -> Result<(), Error> {
         // Without a deadline, the result is never `None`.
-        self.report(self.core.wait(None, self.wait_at(mark, None))).unwrap_or(Err(Error::Closed))
+        self.report(mark, self.core.wait(None, self.wait_at(mark, None)))
+            .unwrap_or(Err(Error::Closed))
     }
 
     /// Like [`Ticket::wait_for`], but returns `None` if [`FastLog::now`](crate::FastLog::now)
@@ -93,17 +95,22 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_until(&self, mark: Ack, deadline: Duration) -> Option<Result<(), Error>> {
-        self.report(self.core.wait(None, self.wait_at(mark, Some(deadline))))
+        self.report(mark, self.core.wait(None, self.wait_at(mark, Some(deadline))))
     }
 
     fn wait_at(&self, mark: Ack, deadline: Option<Duration>) -> Wait<'_> {
         Wait { op: self.op(), mark, failure: &self.receipt.failure, deadline }
     }
 
-    /// Returns `result`, and records if the caller thereby learns of an error.
-    fn report(&self, result: Option<Result<(), Error>>) -> Option<Result<(), Error>> {
-        if matches!(result, Some(Err(_))) {
-            self.reports_error.store(true, Ordering::Relaxed);
+    /// Returns the `result` of a wait for `mark`, and records if it settles the ticket.
+    fn report(&self, mark: Ack, result: Option<Result<(), Error>>) -> Option<Result<(), Error>> {
+        let is_settled = match result {
+            Some(Ok(())) => mark > Ack::Accepted,
+            Some(Err(_)) => true,
+            None => false,
+        };
+        if is_settled {
+            self.is_settled.store(true, Ordering::Relaxed);
         }
         result
     }
@@ -113,7 +120,9 @@ impl Ticket {
     /// must not panic. It may use the log.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
         // A callback for `Accepted` is called before the batch can fail.
-        self.reports_error.fetch_or(mark > Ack::Accepted, Ordering::Relaxed);
+        if mark > Ack::Accepted {
+            self.is_settled.store(true, Ordering::Relaxed);
+        }
         let failure = Arc::clone(&self.receipt.failure);
         self.core.watch(Watcher { op: self.op(), mark, failure, callback: Box::new(callback) });
     }
@@ -123,8 +132,8 @@ impl Ticket {
     pub fn reaching(&self, mark: Ack) -> Reaching {
         let ticket = Ticket::new(&self.core, self.receipt.clone());
         // For `Accepted`, the original ticket stays responsible for the error.
-        ticket.reports_error.store(mark == Ack::Accepted, Ordering::Relaxed);
-        let future = Reaching { shared: Arc::default(), ticket };
+        ticket.is_settled.store(mark == Ack::Accepted, Ordering::Relaxed);
+        let future = Reaching { shared: Arc::default(), ticket, mark };
         let shared = Arc::clone(&future.shared);
         self.when(mark, move |result| {
             let waker = {
@@ -160,8 +169,8 @@ impl Drop for Ticket {
     fn drop(&mut self) {
         // A background thread must write the batch now, because no caller will wait for it. With
         // `Ack::Accepted`, `submit` already woke that thread.
-        if self.ack() != Ack::Accepted {
-            self.core.abandon(&self.receipt, *self.reports_error.get_mut());
+        if self.ack() != Ack::Accepted && !*self.is_settled.get_mut() {
+            self.core.abandon(&self.receipt);
         }
     }
 }
@@ -178,6 +187,7 @@ pub struct Reaching {
     shared: Arc<Mutex<Reached>>,
     /// Hands the batch's error to the log if the future is dropped without having returned it.
     ticket: Ticket,
+    mark: Ack,
 }
 
 impl fmt::Debug for Reaching {
@@ -191,7 +201,7 @@ impl Future for Reaching {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let mut reached = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
-        match self.ticket.report(reached.result.clone()) {
+        match self.ticket.report(self.mark, reached.result.clone()) {
             Some(result) => Poll::Ready(result),
             None => {
                 reached.waker = Some(context.waker().clone());

@@ -1,5 +1,6 @@
 //! The threads and callbacks that wait for operations.
 
+use crate::running::callback_commit::CallbackCommit;
 use crate::running::group_commit::GroupCommit;
 use crate::running::watchers::Watchers;
 
@@ -15,6 +16,8 @@ pub(super) enum Role {
 pub(crate) struct Waiters {
     pub(super) watchers: Watchers,
     pub(crate) group_commit: GroupCommit,
+    /// `None` if the log's own thread never delays a flush for callbacks.
+    pub(super) callback_commit: Option<CallbackCommit>,
     /// Number of threads that sleep until operations make progress.
     pub(super) sleepers: usize,
     /// Number of threads that sleep or poll with [`Role::Submitter`].
@@ -25,10 +28,14 @@ pub(crate) struct Waiters {
 }
 
 impl Waiters {
-    pub(super) fn new(group_commit: GroupCommit) -> Waiters {
+    pub(super) fn new(
+        group_commit: GroupCommit,
+        callback_commit: Option<CallbackCommit>,
+    ) -> Waiters {
         Waiters {
             watchers: Watchers::default(),
             group_commit,
+            callback_commit,
             sleepers: 0,
             submitters: 0,
             pauses: 0,

@@ -61,6 +61,10 @@ impl Watchers {
         self.accepted.is_empty() && self.written.is_empty() && self.durable.is_empty()
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.accepted.len() + self.written.len() + self.durable.len()
+    }
+
     pub(super) fn add(&mut self, watcher: Watcher) {
         self.has_failures |= watcher.failure.of(watcher.op).is_some();
         let list = match watcher.mark {
@@ -68,7 +72,11 @@ impl Watchers {
             Ack::Written => &mut self.written,
             Ack::Durable => &mut self.durable,
         };
-        list.insert(list.partition_point(|known| known.op <= watcher.op), watcher);
+        if list.back().is_none_or(|last| last.op <= watcher.op) {
+            list.push_back(watcher);
+        } else {
+            list.insert(list.partition_point(|known| known.op <= watcher.op), watcher);
+        }
     }
 
     /// Whether a watcher waits for `op` to reach `mark`.

@@ -1,6 +1,7 @@
 //! Runs the background work of a log. With [`Stepping::Caller`] there are no threads, and the caller
 //! runs the chores with `FastLog::step`.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -146,7 +147,7 @@ impl Core {
     pub(super) fn due(&self, state: &State, chore: Chore) -> Option<Duration> {
         let has_work = match chore {
             Chore::Flush if state.writer.is_none() => false,
-            Chore::Flush => return Some(state.queue.flush_due()?.max(state.queue.retry_at)),
+            Chore::Flush => return state.background_flush_due(),
             Chore::Sync => return state.sync_due(),
             Chore::Space => {
                 state.space.wanted.is_some() || state.purging.is_wanted || self.spares.has_work()
@@ -170,6 +171,9 @@ impl Core {
             return None;
         }
         state.chore_threads.sleeping_until.set(chore, None);
+        if chore == Chore::Flush {
+            self.flush_wakeups.fetch_add(1, Ordering::Relaxed);
+        }
         Some(self.chore_is_due.get(chore))
     }
 
@@ -188,9 +192,19 @@ impl Core {
                 Some(due) => (due - now).min(SLEEP_MAX),
                 None => SLEEP_MAX,
             };
-            state.chore_threads.sleeping_until.set(chore, Some(now.saturating_add(timeout)));
-            let woken = self.chore_is_due.get(chore).wait_timeout(state, timeout);
-            let mut state = woken.unwrap_or_else(PoisonError::into_inner).0;
+            let wakes_at = now.saturating_add(timeout);
+            if chore == Chore::Flush
+                && let Some(polls_until) = state.background_flush_polls_until()
+                && now < polls_until
+            {
+                let until = polls_until.min(wakes_at);
+                state.chore_threads.sleeping_until.set(chore, Some(until));
+                state = self.poll(state, &self.flush_wakeups, now, until);
+            } else {
+                state.chore_threads.sleeping_until.set(chore, Some(wakes_at));
+                let woken = self.chore_is_due.get(chore).wait_timeout(state, timeout);
+                state = woken.unwrap_or_else(PoisonError::into_inner).0;
+            }
             state.chore_threads.sleeping_until.set(chore, None);
         }
     }

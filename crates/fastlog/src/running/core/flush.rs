@@ -240,7 +240,7 @@ impl Core {
     }
 }
 
-/// Tells the writer and the group commit how long a flush with a sync has taken.
+/// Tells the writer and the group commits how long a flush with a sync has taken.
 #[inline(always)]
 fn record_duration(state: &mut State, writer: &mut Writer, begun: Duration, flusher: Role) {
     let ended = state.clock.now();
@@ -248,4 +248,7 @@ fn record_duration(state: &mut State, writer: &mut Writer, begun: Duration, flus
     writer.record_time(took);
     let threads = state.waiters.submitters_with(flusher);
     state.waiters.group_commit.record_flush(threads, ended, took);
+    if let Some(commit) = &mut state.waiters.callback_commit {
+        commit.record_flush(state.waiters.watchers.len(), ended, took);
+    }
 }

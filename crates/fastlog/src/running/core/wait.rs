@@ -1,7 +1,7 @@
 //! How a thread waits for an operation. If no other thread is flushing, the waiting thread flushes and
 //! syncs for all waiters.
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -192,9 +192,7 @@ impl Core {
         match polls_until {
             Some(polls_until) if now < polls_until => {
                 let planned_end = until.map_or(polls_until, |until| until.min(polls_until));
-                state = self.poll(state, planned_end.saturating_sub(now));
-                let ended = state.clock.now();
-                state.waiters.group_commit.record_poll(now, planned_end, ended);
+                state = self.poll(state, &self.wakeups, now, planned_end);
             }
             _ => state = self.block(state, until.map(|until| until.saturating_sub(now))),
         }
@@ -217,17 +215,27 @@ impl Core {
         state
     }
 
-    /// Yields the processor until operations have made progress, for at most `timeout`.
-    fn poll<'c>(&'c self, state: Locked<'c>, timeout: Duration) -> Locked<'c> {
-        let seen = self.wakeups.load(Ordering::Relaxed);
+    /// Releases the lock, and yields the processor until `signal` changes, or until the time `until`.
+    pub(super) fn poll<'c>(
+        &'c self,
+        state: Locked<'c>,
+        signal: &AtomicU64,
+        now: Duration,
+        until: Duration,
+    ) -> Locked<'c> {
+        let seen = signal.load(Ordering::Relaxed);
+        let timeout = until.saturating_sub(now);
         let begun = self.clock.monotonic();
         drop(state);
-        while self.wakeups.load(Ordering::Relaxed) == seen
+        while signal.load(Ordering::Relaxed) == seen
             && self.clock.monotonic().abs_diff(begun) < timeout
         {
             std::thread::yield_now();
         }
-        self.state()
+        let mut state = self.state();
+        let ended = state.clock.now();
+        state.waiters.group_commit.record_poll(now, until, ended);
+        state
     }
 
     /// Wakes all waiting threads. Must be called after every change that they may wait for.

@@ -58,14 +58,12 @@ impl Core {
         state.progress.outcome(receipt.op, receipt.ack, &receipt.failure)
     }
 
-    /// Called when a ticket is dropped. If its operation is not written yet, a background thread will
-    /// write it. Unless the ticket reports the operation's error, the next `sync` or `close` does.
-    pub(in crate::running) fn abandon(&self, receipt: &Receipt, ticket_reports_error: bool) {
+    /// Called when a ticket is dropped that has not reported an outcome. If its operation is not written
+    /// yet, a background thread will write it. The next `sync` or `close` reports its error.
+    pub(in crate::running) fn abandon(&self, receipt: &Receipt) {
         let Receipt { op, ref failure, .. } = *receipt;
         let mut state = self.state();
-        if !ticket_reports_error {
-            state.progress.abandon(op, failure);
-        }
+        state.progress.abandon(op, failure);
         if op > state.progress.marks.written && failure.of(op).is_none() {
             self.wake_thread(&mut state, Chore::Flush);
         }
