@@ -954,6 +954,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--jobs', '--jobs', [CompletionResultType]::ParameterName, 'Measure migrate, verify, inspect, backup and restore instead of engines')
             [CompletionResult]::new('--ageing', '--ageing', [CompletionResultType]::ParameterName, 'Measure a log with many groups over time: size, bytes written and read, stalls and time to open')
+            [CompletionResult]::new('--many-groups', '--many-groups', [CompletionResultType]::ParameterName, 'Measure one thread that appends to 16, 64 or 256 groups, with callbacks and without')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json, or for jsonl if entries or records are listed')
             [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only errors, requested data and plans')
             [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only errors, requested data and plans')

@@ -60,7 +60,7 @@ _raftlog_flags() {
         'discard') flags='--unfinished-snapshots --move-to --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'export') flags='--prefix --key --namespace --overwrite --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'runbook') flags='--nodes --render --rolling --placeholder -q --quiet --color -h --help' ;;
-        'bench') flags='--workload --engine --value-size --durability --strategy --flush --jobs --job --ageing --rounds --seconds --log --go --dir --report --output --json --progress -q --quiet -v --verbose --color -h --help' ;;
+        'bench') flags='--workload --engine --value-size --durability --strategy --flush --jobs --job --ageing --many-groups --rounds --seconds --log --go --dir --report --output --json --progress -q --quiet -v --verbose --color -h --help' ;;
         'formats') flags='--output --json -q --quiet -v --verbose --color -h --help' ;;
         'explain') flags='-q --quiet --color -h --help' ;;
         'schema') flags='-q --quiet --color -h --help' ;;

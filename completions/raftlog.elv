@@ -925,6 +925,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
             cand --jobs 'Measure migrate, verify, inspect, backup and restore instead of engines'
             cand --ageing 'Measure a log with many groups over time: size, bytes written and read, stalls and time to open'
+            cand --many-groups 'Measure one thread that appends to 16, 64 or 256 groups, with callbacks and without'
             cand --json 'Short for --output json, or for jsonl if entries or records are listed'
             cand -q 'Print only errors, requested data and plans'
             cand --quiet 'Print only errors, requested data and plans'

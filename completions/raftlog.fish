@@ -2652,6 +2652,7 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l jobs -d 'Measure migrate, verify, inspect, backup and restore instead of engines'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l ageing -d 'Measure a log with many groups over time: size, bytes written and read, stalls and time to open'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l many-groups -d 'Measure one thread that appends to 16, 64 or 256 groups, with callbacks and without'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'

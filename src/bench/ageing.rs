@@ -17,6 +17,7 @@ use crate::bench::ageing::workload::{Figure, Setup, Workload};
 use crate::bench::cell::Engine;
 use crate::bench::job_limits::io_error;
 use crate::bench::jobs::Launch;
+use crate::bench::many_groups::ManyGroupsRow;
 use crate::bench::rounds::{check_free_space, notify};
 use crate::bench::{BenchResult, Error, LogShape, Spread};
 use crate::event::{Event, Observer};
@@ -27,7 +28,7 @@ use crate::vfs::{Clock, Fs};
 /// What is written unless `--log` says otherwise.
 pub(crate) const LOG: LogShape = LogShape { entries: 1_000_000, payload_bytes: 1000 };
 
-/// The result of `bench`, including the figures of `--ageing`.
+/// The result of `bench`, including the figures of `--ageing` and `--many-groups`.
 #[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
 pub(crate) struct Measurements {
     #[serde(flatten)]
@@ -35,6 +36,9 @@ pub(crate) struct Measurements {
     /// The figures of `--ageing`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ageing: Vec<AgeingRow>,
+    /// The figures of `--many-groups`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) many_groups: Vec<ManyGroupsRow>,
 }
 
 /// One figure of one engine.

@@ -22,6 +22,7 @@ mod etcd_log;
 mod job_limits;
 mod jobs;
 mod logs;
+pub(crate) mod many_groups;
 pub mod measure;
 pub mod rounds;
 mod row;

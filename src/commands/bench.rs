@@ -1,6 +1,8 @@
 //! `bench`: benchmarks log engines and raftlog's commands. A cell is one measurement of one engine,
 //! and a job is a command run on a generated log. Every cell and job runs in a new process.
 
+mod many_groups;
+
 use std::ffi::OsString;
 use std::io::{self, Read};
 use std::path::Path;
@@ -71,6 +73,14 @@ pub struct Bench {
     #[arg(conflicts_with_all = ["jobs", "workload", "engine", "value_size", "durability"])]
     #[arg(conflicts_with_all = ["strategy", "flush", "seconds", "report", "cell"])]
     pub ageing: bool,
+    /// Measure one thread that appends to 16, 64 or 256 groups, with callbacks and without
+    ///
+    /// The engines are limit, fastlog, redb, raft-engine and raft-log. Entries have 128 bytes, and
+    /// every append is synced.
+    #[arg(long, hide_short_help = true)]
+    #[arg(conflicts_with_all = ["jobs", "ageing", "workload", "value_size", "durability"])]
+    #[arg(conflicts_with_all = ["strategy", "flush", "log", "report", "cell"])]
+    pub many_groups: bool,
     /// Number of rounds; each measures everything once
     #[arg(long, value_name = "N", default_value_t = 3)]
     #[arg(value_parser = value_parser!(u64).range(1..=100))]
@@ -118,6 +128,7 @@ pub fn run(session: &Session, arguments: &Bench) -> Result<Exit> {
     }
     session.run("bench", |answer| match arguments.jobs {
         _ if arguments.ageing => measure_ageing(session, arguments, answer),
+        _ if arguments.many_groups => many_groups::measure(session, arguments, answer),
         true => measure_jobs(session, arguments, answer),
         false => measure_cells(session, arguments, answer),
     })
@@ -137,7 +148,7 @@ fn measure_here(session: &Session, dir: &Path, cell: &Cell) -> Result<Exit> {
 fn store_result(session: &Session, result: BenchResult, answer: &mut Answer<Measurements>) {
     if !result.rows.is_empty() || !result.jobs.is_empty() {
         answer.text = measured::text(&result, session.out);
-        answer.result = Some(Measurements { result, ageing: Vec::new() });
+        answer.result = Some(Measurements { result, ..Measurements::default() });
     }
 }
 
@@ -159,9 +170,15 @@ fn measure_ageing(
     if !rows.is_empty() {
         answer.text =
             measured::text(&result, session.out) + &measured::ageing_text(&rows, session.out);
-        answer.result = Some(Measurements { result, ageing: rows });
+        answer.result = Some(Measurements { result, ageing: rows, ..Measurements::default() });
     }
     ended.map_err(|error| errors::for_bench(error, &session.context(dir)))
+}
+
+fn check_built_in(engines: &[Engine]) -> Result<()> {
+    let Some(engine) = engines.iter().find(|engine| !engine.is_built_in()) else { return Ok(()) };
+    let message = format!("this program was built without {}", engine.as_str());
+    Err(Failure::new(Kind::Usage, message).hint("cargo build --release --features bench-peers"))
 }
 
 fn measure_cells(
@@ -170,10 +187,7 @@ fn measure_cells(
     answer: &mut Answer<Measurements>,
 ) -> Result<()> {
     let usage = |message: String, hint: &str| Err(Failure::new(Kind::Usage, message).hint(hint));
-    if let Some(engine) = arguments.engine.iter().find(|engine| !engine.is_built_in()) {
-        let message = format!("this program was built without {}", engine.as_str());
-        return usage(message, "cargo build --release --features bench-peers");
-    }
+    check_built_in(&arguments.engine)?;
     let choice = Choice {
         workloads: arguments.workload.clone(),
         engines: arguments.engine.clone(),

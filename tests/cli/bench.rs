@@ -45,12 +45,17 @@ impl BenchDir {
 
     /// The rows of a successful run, checked against the schema.
     fn rows(&self, arguments: &str) -> Vec<Value> {
+        self.rows_in("rows", arguments)
+    }
+
+    /// As [`BenchDir::rows`], for another field of the result.
+    fn rows_in(&self, field: &str, arguments: &str) -> Vec<Value> {
         let (code, stdout, stderr) = self.bench(&format!("{arguments} {SHORT} --json"));
         assert_eq!(code, 0, "{arguments}: {stderr}");
         let value: Value = serde_json::from_str(&stdout).expect("one object");
         assert_fits_bench_schema(&value);
         assert_eq!(value["error"], Value::Null);
-        value["result"]["rows"].as_array().expect("rows").clone()
+        value["result"][field].as_array().expect("rows").clone()
     }
 }
 
@@ -432,6 +437,59 @@ fn jobs_run_on_every_format_and_are_compared_with_the_go_libraries() {
     }
     for row in jobs {
         assert!(row["times_limit"]["median"].as_f64() > Some(0.0), "{row}");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn many_groups_are_measured_in_every_pattern_with_every_engine() {
+    let rows = BenchDir::new().rows_in("many_groups", "--many-groups");
+    let mut engines = vec!["limit", "fastlog", "redb"];
+    if cfg!(feature = "bench-peers") {
+        engines.extend(["raft-engine", "raft-log"]);
+    }
+    let cases =
+        [("callbacks", 16), ("callbacks", 64), ("burst", 16), ("burst", 64), ("submit", 256)];
+    assert_eq!(rows.len(), cases.len() * engines.len());
+    for (case_rows, (operation, groups)) in rows.chunks(engines.len()).zip(cases) {
+        for (row, engine) in case_rows.iter().zip(&engines) {
+            assert_eq!(row["engine"], *engine);
+            assert_eq!(row["operation"], operation);
+            assert_eq!(row["groups"], groups);
+            assert!(row["ops_per_s"]["median"].as_f64() > Some(0.0), "{row}");
+            assert!(row["ratio_to_limit"]["median"].as_f64() > Some(0.0), "{row}");
+            assert_eq!(row["met"].is_boolean(), *engine == "fastlog", "{row}");
+            // A group has at most one pending entry, so no sync can cover more than a pass.
+            assert!(row["syncs_per_pass"]["min"].as_f64() >= Some(1.0), "{row}");
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_table_of_many_groups_shows_syncs_and_targets() {
+    let arguments = format!("--many-groups --engine limit,fastlog {SHORT} -v");
+    let (code, stdout, stderr) = BenchDir::new().bench(&arguments);
+    assert_eq!(code, 0, "{stderr}");
+    for text in ["callbacks, 16 groups", "submit, 256 groups", "syncs per pass", "target"] {
+        assert!(stdout.contains(text), "{text}: {stdout}");
+    }
+    assert!(stdout.lines().all(|line| line.chars().count() <= 100), "{stdout}");
+}
+
+#[test]
+fn many_groups_refuses_other_engines_and_flags_without_effect() {
+    let temp = BenchDir::new();
+    for (flags, named) in [
+        ("--engine limit-direct", "limit-direct"),
+        #[cfg(not(feature = "bench-peers"))]
+        ("--engine raft-log", "bench-peers"),
+        ("--workload A", "--workload"),
+        ("--value-size 4KiB", "--value-size"),
+        ("--ageing", "--ageing"),
+    ] {
+        let (code, _, stderr) = temp.bench(&format!("--many-groups {flags}"));
+        assert!(code == 2 && stderr.contains(named), "{flags}: {code} {stderr}");
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::bench::Error;
 use crate::bench::batches::BatchSource;
 use crate::bench::cell::{Engine, Operation, SEGMENT_BYTES, ValueBytes, Workload};
-use crate::bench::engines::{Setup, log_path};
+use crate::bench::engines::{Completion, Setup, log_path};
 use crate::fastlog::format::GroupNo;
 use crate::fastlog::policy::{Ack, Durability, Strategy};
 use crate::fastlog::{
@@ -129,6 +129,35 @@ impl super::Log for Log {
 
     fn append_unmeasured(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
         self.log.submit(self.batch(group, entries)?).map(drop).map_err(failed)
+    }
+
+    fn append_to_all(&self, entries: &[Entry]) -> Result<(), Error> {
+        let mut tickets = Vec::with_capacity(self.groups.len());
+        for group in &self.groups {
+            let mut batch = Batch::new();
+            batch.append(*group, entries).map_err(failed)?;
+            tickets.push(self.log.submit(batch).map_err(failed)?);
+        }
+        tickets.iter().try_for_each(|ticket| ticket.wait().map_err(failed))
+    }
+
+    fn has_callbacks(&self) -> bool {
+        true
+    }
+
+    fn append_with_callback(
+        &self,
+        group: u32,
+        entries: &[Entry],
+        completion: Completion,
+    ) -> Result<(), Error> {
+        let ticket = self.log.submit(self.batch(group, entries)?).map_err(failed)?;
+        ticket.when(Ack::Durable, move |result| completion.finish(result));
+        Ok(())
+    }
+
+    fn syncs(&self) -> Option<u64> {
+        Some(self.log.counters().syncs)
     }
 
     fn age_files(&self) -> Result<(), Error> {

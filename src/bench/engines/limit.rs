@@ -86,6 +86,7 @@ pub(super) struct BareWrites {
     /// The entry payloads that each append writes. They are the same for every append in a run.
     append_bytes: OnceLock<Aligned>,
     value_bytes: usize,
+    group_count: usize,
     read_buffer: Mutex<Vec<u8>>,
 }
 
@@ -118,6 +119,7 @@ impl BareWrites {
             syncing: if syncs_each_write { Syncing::AfterEachWrite } else { Syncing::Later },
             append_bytes: OnceLock::new(),
             value_bytes: setup.cell.value.0,
+            group_count: usize::try_from(setup.group_count()).unwrap_or(1),
             read_buffer: Mutex::default(),
         })
     }
@@ -188,6 +190,16 @@ impl super::Log for BareWrites {
             Aligned::copy_of(&bytes, len_unit)
         });
         self.write(group, append_bytes.bytes())
+    }
+
+    /// Writes the payloads of all groups with one call.
+    fn append_to_all(&self, entries: &[Entry]) -> Result<(), Error> {
+        let append_bytes = self.append_bytes.get_or_init(|| {
+            let bytes: Vec<u8> = entries.iter().flat_map(Entry::payload_bytes).copied().collect();
+            let len_unit = 1;
+            Aligned::copy_of(&bytes.repeat(self.group_count), len_unit)
+        });
+        self.write(0, append_bytes.bytes())
     }
 
     fn truncate(&self, _first_removed: LogIndex) -> Result<(), Error> {

@@ -4,6 +4,7 @@
 //! A cell is one measurement of one engine. A value is the payload of an entry. A stable key holds
 //! metadata that a node stores outside its entries, such as the current term.
 
+mod completion;
 mod fastlog;
 mod limit;
 mod pair;
@@ -21,6 +22,7 @@ use crate::bench::cell::{Cell, Engine, Operation, Workload};
 use crate::model::{Durability, Entry, IndexRange, LogIndex};
 use crate::vfs::{Clock, Fs};
 
+pub(super) use completion::{Completion, Completions};
 pub(super) use pair::open_pair;
 #[cfg(feature = "bench-peers")]
 pub(super) use peers::raft_engine::{IndexAndValue, region};
@@ -38,6 +40,33 @@ pub(super) trait Log: Send + Sync {
     /// here: once a later append is acknowledged, the entries of this one are acknowledged too.
     fn append_unmeasured(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
         self.append(group, entries)
+    }
+
+    /// Appends the same entries to every group from the calling thread, and waits until all of them
+    /// are synced.
+    fn append_to_all(&self, _entries: &[Entry]) -> Result<(), Error> {
+        Err(not_implemented())
+    }
+
+    /// Whether the engine implements [`Log::append_with_callback`].
+    fn has_callbacks(&self) -> bool {
+        false
+    }
+
+    /// Appends to a group without waiting. The engine reports to `completion` when the entries are
+    /// synced.
+    fn append_with_callback(
+        &self,
+        _group: u32,
+        _entries: &[Entry],
+        _completion: Completion,
+    ) -> Result<(), Error> {
+        Err(not_implemented())
+    }
+
+    /// The number of syncs so far; `None` if the engine syncs only when its caller asks.
+    fn syncs(&self) -> Option<u64> {
+        None
     }
 
     /// Puts the files in the state they would have after prolonged use, if that affects speed.

@@ -18,6 +18,9 @@ use crate::model::{Durability, Entry, IndexRange, LogIndex};
 const CONF: TableDefinition<'_, &'static [u8], &'static [u8]> = TableDefinition::new("conf");
 /// The entry table in the logs that `LogShape::write` creates for [`reopen`].
 const LOGS: TableDefinition<'_, u64, &'static [u8]> = TableDefinition::new("logs");
+/// The entries of all groups, keyed by group and index. A transaction that appends to every group
+/// uses this table, so that it does not have to open and update a table for each group.
+const ALL_GROUPS: TableDefinition<'_, (u64, u64), &'static [u8]> = TableDefinition::new("groups");
 
 /// A database with one table for each group.
 pub(super) struct Log {
@@ -103,6 +106,19 @@ impl super::Log for Log {
             let mut table = transaction.open_table(table(name)).map_err(failed)?;
             for entry in entries {
                 table.insert(entry.index.0, entry.payload_bytes()).map_err(failed)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn append_to_all(&self, entries: &[Entry]) -> Result<(), Error> {
+        let is_synced = true;
+        self.write(is_synced, |transaction| {
+            let mut table = transaction.open_table(ALL_GROUPS).map_err(failed)?;
+            for group in 0..self.tables.len() as u64 {
+                for entry in entries {
+                    table.insert((group, entry.index.0), entry.payload_bytes()).map_err(failed)?;
+                }
             }
             Ok(())
         })

@@ -1,7 +1,7 @@
 //! Benchmarks raft-engine. Compression is off, so that it writes as many bytes as the other
 //! engines. Its files are prefilled, like FastLog's.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use protobuf::well_known_types::BytesValue;
 use raft_engine::{Config, Engine, LogBatch, MessageExt, ReadableSize};
@@ -52,6 +52,27 @@ impl Log {
         let groups = (0..setup.group_count()).map(|_| Mutex::default()).collect();
         Ok(Log { engine, groups, sync_schedule: SyncSchedule::new(setup, setup.cell.durability) })
     }
+
+    /// The entries in raft-engine's encoding. TiKV already has its entries in this encoding, so
+    /// encoding must not be timed. Every call appends the same payloads: the first call encodes
+    /// them, and later calls only patch the indexes.
+    fn encoded(
+        &self,
+        group: u32,
+        entries: &[Entry],
+    ) -> Result<MutexGuard<'_, Vec<BytesValue>>, Error> {
+        let values = find_by_group(&self.groups, group, cell::Engine::RaftEngine)?;
+        let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
+        if values.len() != entries.len() {
+            *values = entries.iter().map(encode).collect();
+        }
+        for (value, entry) in values.iter_mut().zip(entries) {
+            if let Some(index) = value.mut_value().first_chunk_mut::<8>() {
+                *index = entry.index.0.to_le_bytes();
+            }
+        }
+        Ok(values)
+    }
 }
 
 /// The region id for a group. raft-engine calls groups regions, and TiKV numbers them from 1.
@@ -69,22 +90,22 @@ fn encode(entry: &Entry) -> BytesValue {
 
 impl super::super::Log for Log {
     fn append(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
-        // TiKV already has its entries in this encoding, so encoding must not be timed. Every call
-        // appends the same payloads: the first call encodes them, and later calls only patch the
-        // indexes.
-        let values = find_by_group(&self.groups, group, cell::Engine::RaftEngine)?;
-        let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
-        if values.len() != entries.len() {
-            *values = entries.iter().map(encode).collect();
-        }
-        for (value, entry) in values.iter_mut().zip(entries) {
-            if let Some(index) = value.mut_value().first_chunk_mut::<8>() {
-                *index = entry.index.0.to_le_bytes();
-            }
-        }
+        let values = self.encoded(group, entries)?;
         let mut batch = LogBatch::default();
         batch.add_entries::<IndexAndValue>(region(group), &values).map_err(failed)?;
         self.engine.write(&mut batch, self.sync_schedule.is_due()).map_err(failed)?;
+        Ok(())
+    }
+
+    /// Writes one `LogBatch` for all groups.
+    fn append_to_all(&self, entries: &[Entry]) -> Result<(), Error> {
+        let values = self.encoded(0, entries)?;
+        let mut batch = LogBatch::with_capacity(self.groups.len());
+        for group in (0..).take(self.groups.len()) {
+            batch.add_entries::<IndexAndValue>(region(group), &values).map_err(failed)?;
+        }
+        let is_synced = true;
+        self.engine.write(&mut batch, is_synced).map_err(failed)?;
         Ok(())
     }
 

@@ -6,12 +6,12 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_log::api::raft_log_writer::RaftLogWriter;
-use raft_log::{Config, RaftLog, Types};
+use raft_log::{Callback, Config, RaftLog, Types};
 
 use crate::bench::Error;
 use crate::bench::cell::Engine;
 use crate::bench::engines::peers::find_by_group;
-use crate::bench::engines::{Setup, SyncSchedule};
+use crate::bench::engines::{Completion, Completions, Setup, SyncSchedule};
 use crate::model::{Entry, IndexRange};
 
 /// One log for each group, because raft-log has no groups.
@@ -28,7 +28,7 @@ impl Types for ByteStringTypes {
     type LogId = (u64, u64);
     type LogPayload = Vec<u8>;
     type Vote = (u64, u64);
-    type Callback = SyncSender<Result<(), io::Error>>;
+    type Callback = Flushed;
     type UserData = String;
 
     fn log_index(log_id: &(u64, u64)) -> u64 {
@@ -38,6 +38,27 @@ impl Types for ByteStringTypes {
     fn payload_size(payload: &Vec<u8>) -> u64 {
         payload.len() as u64
     }
+}
+
+/// Receives the result of a flush.
+enum Flushed {
+    /// A thread that waits for this flush alone.
+    Waiter(SyncSender<Result<(), io::Error>>),
+    /// A thread that waits for the flushes of many groups.
+    Completion(Completion),
+}
+
+impl Callback for Flushed {
+    fn send(self, result: Result<(), io::Error>) {
+        match self {
+            Flushed::Waiter(sender) => Callback::send(sender, result),
+            Flushed::Completion(completion) => completion.finish(result),
+        }
+    }
+}
+
+fn encode(entry: &Entry) -> ((u64, u64), Vec<u8>) {
+    ((entry.term.0, entry.index.0), entry.payload_bytes().to_vec())
 }
 
 fn failed(error: impl std::fmt::Display) -> Error {
@@ -69,12 +90,43 @@ impl Log {
 impl super::super::Log for Log {
     fn append(&self, group: u32, entries: &[Entry]) -> Result<(), Error> {
         let mut log = self.group(group)?;
-        let encode =
-            |entry: &Entry| ((entry.term.0, entry.index.0), entry.payload_bytes().to_vec());
         log.append(entries.iter().map(encode)).map_err(failed)?;
         let (sender, receiver) = sync_channel(1);
-        log.flush(self.sync_schedule.is_due(), Some(sender)).map_err(failed)?;
+        log.flush(self.sync_schedule.is_due(), Some(Flushed::Waiter(sender))).map_err(failed)?;
         receiver.recv().map_err(failed)?.map_err(failed)
+    }
+
+    /// Starts the flushes of all logs before it waits, so that their syncs overlap.
+    fn append_to_all(&self, entries: &[Entry]) -> Result<(), Error> {
+        let completions = Completions::new(Engine::RaftLog);
+        for group in (0..).take(self.groups.len()) {
+            self.append_with_callback(group, entries, completions.for_group(group))?;
+        }
+        self.groups.iter().try_for_each(|_| completions.wait().map(drop))
+    }
+
+    fn has_callbacks(&self) -> bool {
+        true
+    }
+
+    fn append_with_callback(
+        &self,
+        group: u32,
+        entries: &[Entry],
+        completion: Completion,
+    ) -> Result<(), Error> {
+        let mut log = self.group(group)?;
+        log.append(entries.iter().map(encode)).map_err(failed)?;
+        let is_synced = true;
+        log.flush(is_synced, Some(Flushed::Completion(completion))).map_err(failed)
+    }
+
+    fn syncs(&self) -> Option<u64> {
+        let syncs_of = |log: &Mutex<RaftLog<ByteStringTypes>>| {
+            let log = log.lock().unwrap_or_else(PoisonError::into_inner);
+            log.stat().flush_metrics.sync_batch_count
+        };
+        Some(self.groups.iter().map(syncs_of).sum())
     }
 
     fn read(&self, range: IndexRange) -> Result<u64, Error> {
