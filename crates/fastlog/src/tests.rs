@@ -148,6 +148,16 @@ fn finish_due_work(log: &FastLog) {
     while log.step().expect("stepped").is_some_and(|due| due <= log.now()) {}
 }
 
+/// Runs `test` on another thread, so that a hang becomes a failure.
+fn fail_if_stuck(test: impl FnOnce() + Send + 'static) {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        test();
+        sender.send(())
+    });
+    receiver.recv_timeout(Duration::from_secs(120)).expect("the test neither hangs nor panics");
+}
+
 /// Why an operation was refused.
 fn refused(outcome: Result<(), Error>) -> Refusal {
     match outcome {

@@ -138,6 +138,53 @@ fn a_live_view_that_was_stopped_is_not_read_again_after_a_purge() {
     assert_eq!(calls, 1);
 }
 
+#[test]
+fn a_callback_of_a_purge_can_close_the_log_while_other_threads_want_to_purge() {
+    /// An archive that runs a function in the middle of a purge.
+    struct Hook<F>(Mutex<Option<F>>);
+    impl<F: FnOnce() + Send> Archive for Hook<F> {
+        fn keep(&self, _: &PurgedSegment<'_>) -> Result<(), IoError> {
+            if let Some(hook) = self.0.lock().expect("no panic").take() {
+                hook();
+            }
+            Ok(())
+        }
+    }
+    fail_if_stuck(|| {
+        let (fs, log, group) = fresh(&options());
+        let next = fill_to_segment(&fs, &log, group, 1, 3);
+        log.write(compacted(group, next - 1, 1)).expect("written");
+        log.close().expect("closed");
+        // The clock stands still, so only the purge flushes a single entry.
+        let flush = Some(Flush::BATCH);
+        let threaded = Options { flush, stepping: Stepping::Thread, ..options() };
+        let log = Arc::new(sim_log(&fs, &threaded).expect("opens"));
+        let (sender, receiver) = channel();
+        let closing_log = Arc::clone(&log);
+        let close = move |_| {
+            closing_log.purge_in_background().expect("requested");
+            let purging_log = Arc::clone(&closing_log);
+            let other_purge = std::thread::spawn(move || purging_log.purge());
+            sender.send((closing_log.close_shared(), other_purge)).expect("received");
+        };
+        let submitting_log = Arc::clone(&log);
+        let submit = move || {
+            let ticket = submitting_log.submit(append_batch(group, &[entry(next, 1, 1)]));
+            ticket.expect("accepted").when(Ack::Written, close);
+        };
+        let archive = Hook(Mutex::new(Some(submit)));
+        *log.core.archive.lock().expect("no panic") = Some(Arc::new(archive));
+
+        assert!(matches!(log.purge(), Err(Error::Closed)));
+        let (closed, other_purge) = receiver.try_recv().expect("the purge has called the callback");
+        closed.expect("closed");
+        assert!(matches!(other_purge.join().expect("ended"), Err(Error::Closed)));
+        let log = sim_log(&fs, &options()).expect("opens");
+        assert!(log.recovery().clean);
+        assert_eq!(all_entries(&log, group), [entry(next, 1, 1)]);
+    });
+}
+
 /// A purge first writes all submitted batches. Their callbacks run on the purging thread, and must
 /// still be able to use the log.
 #[test]

@@ -12,7 +12,7 @@ mod room;
 mod rounds;
 mod survey;
 
-use std::sync::Arc;
+use std::sync::{Arc, TryLockError};
 use std::time::Duration;
 
 use self::survey::{Goal, Measurements};
@@ -140,7 +140,15 @@ impl Core {
 
     /// Purges, and records the result. Fails if the disk is still full afterwards.
     fn purge_for(self: &Arc<Self>, _turn: &Turn<'_>, goal: Goal) -> Result<Purged, Error> {
-        let purged = self.purge_with(&mut lock(&self.purges), goal);
+        let mut purges = match self.purges.try_lock() {
+            Ok(purges) => purges,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            // A callback of another purge is closing the log. That purge has given up its turn in
+            // `Core::stop`, but keeps this lock until the close ends, which waits for this thread.
+            Err(TryLockError::WouldBlock) => return Err(Error::Closed),
+        };
+        let purged = self.purge_with(&mut purges, goal);
+        drop(purges);
         match &purged {
             Ok(_) => self.state().purging.error = None,
             Err(error) => self.count_failed_purge(error),
