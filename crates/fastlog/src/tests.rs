@@ -6,6 +6,7 @@ mod ageing;
 mod anchors;
 mod batches;
 mod bulk;
+mod closing;
 mod copies;
 mod counters;
 mod creation;

@@ -158,6 +158,12 @@ impl Core {
         if state.is_closed { Err(Error::Closed) } else { self.syncs.check() }
     }
 
+    /// Fails if no operation can reach another mark. Unlike [`Core::check_open`], this succeeds while
+    /// [`Core::close`] still flushes and syncs, which ends when it releases the lock on the files.
+    fn check_can_progress(&self, state: &State) -> Result<(), Error> {
+        if state.lock.is_none() { Err(Error::Closed) } else { self.syncs.check() }
+    }
+
     /// Writes all accepted batches if possible, and accepts no more.
     pub(crate) fn close(&self, closing: Closing) -> Result<(), Error> {
         // A purge must not touch the files once another process can open them.
@@ -182,11 +188,12 @@ impl Core {
             Some(writer) => self.sync_for_close(writer, closing, now),
             None => Ok(()),
         };
-        let closed = flushed.and(synced).and_then(|()| self.check_segments());
+        let synced = synced.and_then(|()| self.check_segments());
         self.syncs.close();
 
         let mut state = self.state();
-        if closed.is_ok() && self.syncs.written() <= self.syncs.durable() {
+        let is_intact = synced.is_ok() && self.syncs.check().is_ok();
+        if is_intact && self.syncs.written() <= self.syncs.durable() {
             let written = state.progress.marks.written;
             state.record_sync(written);
         }
@@ -194,7 +201,7 @@ impl Core {
         drop(state.lock.take());
         state.writer = guard.writer.take();
         self.notify(state, Some(&Error::Closed));
-        closed
+        flushed.and(synced)
     }
 
     fn sync_for_close(

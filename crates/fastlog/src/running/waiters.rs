@@ -19,7 +19,7 @@ pub(crate) struct Waiters {
     /// `None` if the log's own thread never delays a flush for callbacks.
     pub(super) callback_commit: Option<CallbackCommit>,
     /// Number of threads that sleep until operations make progress.
-    pub(super) sleepers: usize,
+    pub(crate) sleepers: usize,
     /// Number of threads that sleep or poll with [`Role::Submitter`].
     submitters: usize,
     /// Number of threads that have paused submissions, because they wait for the writer or need it

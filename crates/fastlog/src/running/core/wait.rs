@@ -93,8 +93,7 @@ impl Core {
         if let Some(result) = state.progress.outcome(wait.op, wait.mark, wait.failure) {
             return Action::Finish(result);
         }
-        // A closed or failed log makes no more progress.
-        if let Err(error) = self.check_open(state) {
+        if let Err(error) = self.check_can_progress(state) {
             return Action::Finish(Err(error));
         }
         if let Some(deadline) = wait.deadline {
@@ -105,6 +104,10 @@ impl Core {
             if self.stepping == Stepping::Thread {
                 return Action::Delegate;
             }
+        }
+        if state.is_closed {
+            // The closing thread makes the last flush and sync, and then wakes this thread.
+            return Action::Sleep(wait.deadline);
         }
         if state.progress.marks.written >= wait.op {
             return Action::Sync;

@@ -28,7 +28,7 @@ impl Core {
         let sleepers = self.add_watcher(&mut state, watcher);
         // This check catches earlier failures. If a sync fails later, the thread that ran the sync
         // calls the watcher.
-        let broken = self.check_open(&state).err();
+        let broken = self.check_can_progress(&state).err();
         if is_finished || broken.is_some() {
             sleepers.wake();
             self.notify(state, broken.as_ref());
