@@ -159,6 +159,14 @@ fn fail_if_stuck(test: impl FnOnce() + Send + 'static) {
     receiver.recv_timeout(Duration::from_secs(120)).expect("the test neither hangs nor panics");
 }
 
+/// Runs `work` in the state that the log has while another thread is flushing.
+fn while_writer_is_busy<T>(log: &FastLog, work: impl FnOnce() -> T) -> T {
+    let writer = log.core.state().writer.take().expect("no thread is flushing");
+    let result = work();
+    log.core.state().writer = Some(writer);
+    result
+}
+
 /// Why an operation was refused.
 fn refused(outcome: Result<(), Error>) -> Refusal {
     match outcome {

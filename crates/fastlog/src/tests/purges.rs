@@ -205,3 +205,24 @@ fn a_callback_can_purge_during_a_purge() {
         assert_eq!(purged.try_recv(), Ok(true));
     }
 }
+
+/// With memory first, readers see a batch before its flush has ended the active segment.
+#[test]
+fn a_purge_is_repeated_after_a_flush_has_ended_a_dead_segment() {
+    fail_if_stuck(|| {
+        let options = Options { strategy: Some(Strategy::MemFirst), spares: false, ..options() };
+        let (_fs, log, live) = fresh(&options);
+        let dead = log.create_group(&GroupId::named("dead")).expect("created");
+        // Each entry fills a segment.
+        log.write(append_batch(live, &[entry(1, 1, 7000)])).expect("accepted");
+        log.write(append_batch(dead, &[entry(1, 1, 7000)])).expect("accepted");
+        log.write(compacted(dead, 1, 1)).expect("accepted");
+        log.sync().expect("synced");
+        while_writer_is_busy(&log, || {
+            log.write(append_batch(live, &[entry(2, 1, 7000)])).expect("accepted");
+            assert_eq!(log.purge().expect("purged").segments, 0);
+        });
+        log.sync().expect("synced");
+        assert_eq!(log.purge().expect("purged").segments, 1);
+    });
+}

@@ -47,8 +47,15 @@ const NEW_PLANS_MAX: u32 = 8;
 pub(super) struct Purges {
     old_files: OldFiles,
     measurements: Measurements,
-    /// The last operation that the previous purge saw. `None` if it left work undone.
-    finished: Option<OpNo>,
+    /// What the previous purge saw. `None` if it left work undone.
+    finished: Option<Seen>,
+}
+
+/// The last operations that a purge sees. With memory first, the index is ahead of the segments.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Seen {
+    in_index: OpNo,
+    in_segments: OpNo,
 }
 
 impl Purges {
@@ -191,7 +198,8 @@ impl Core {
         let state = self.state();
         let lacks_room = state.space.room.bytes.min(disk.for_appends()) < wanted_bytes;
         let is_short_of_space = lacks_room || disk.is_tight();
-        let seen = state.last_visible();
+        let seen =
+            Seen { in_index: state.last_visible(), in_segments: state.progress.marks.written };
         if !is_short_of_space {
             if state.segments.files() == 1 {
                 return Ok(Purged::default());
