@@ -558,6 +558,40 @@ fn a_view_continues_after_damage_and_reports_what_is_missing() {
     assert_eq!(damaged_records, 1);
 }
 
+#[test]
+fn a_view_counts_the_frames_after_a_batch_that_cannot_be_applied_once() {
+    let (fs, log, group) = fresh(&options());
+    for index in 1..=10 {
+        log.write(append_batch(group, &[entry(index, 1, 10)])).expect("written");
+    }
+    log.close().expect("closed");
+    let open_view = || LogView::open(Arc::new(fs.clone()), Path::new("/log")).expect("opens");
+    let sound = open_view().counts();
+    let frames = frames_of(&open_view());
+    let file = fs.open(Path::new("/log/00000001.seg"), OpenMode::ReadWrite).expect("opens");
+    let salt = Salt::new(options().uid.expect("set"), SegmentNo(1));
+    // The fifth entry gets an unknown group. A frame has its own checksum at byte 0, and the
+    // checksum of the previous frame at byte 12, so all later frames change too.
+    let mut previous: Option<[u8; 4]> = None;
+    for (_, frame) in &frames[4..] {
+        let mut bytes = vec![0; (frame.end - frame.start) as usize];
+        read_exact_at(file.as_ref(), frame.start, &mut bytes).expect("read");
+        match previous {
+            None => bytes[FRAME_HEADER_BYTES + 5] = 99,
+            Some(checksum) => bytes[12..16].copy_from_slice(&checksum),
+        }
+        let checksum = salt.checksum(&bytes[4..]).0.to_le_bytes();
+        bytes[..4].copy_from_slice(&checksum);
+        file.write_at(frame.start, &bytes).expect("written");
+        previous = Some(checksum);
+    }
+    let view = open_view();
+    assert_eq!(view.faults().len(), 1, "{:?}", view.faults());
+    let (_, skipped) = &frames[4];
+    assert_eq!(view.counts().frames, sound.frames - 1);
+    assert_eq!(view.counts().frame_bytes, sound.frame_bytes - (skipped.end - skipped.start));
+}
+
 /// For each entry, its file name and the byte range of its frame. Every frame must have exactly one
 /// entry.
 fn frames_of(view: &LogView) -> Vec<(String, std::ops::Range<u64>)> {

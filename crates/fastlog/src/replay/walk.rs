@@ -313,8 +313,9 @@ impl<'f> Walk<'f> {
             walked.end = reached.place.offset;
             walked.head = reached.head;
         }
-        self.frames += section.frames;
-        self.frame_bytes += section.frame_bytes;
+        // A walk that resumes after a failed step reads the rest of the section again.
+        self.frames += reached.head.next.0.saturating_sub(section.from.head.next.0);
+        self.frame_bytes += reached.place.offset - section.from.place.offset;
         match failure {
             Some(error) => Err(error),
             None => self.report_progress(),

@@ -49,8 +49,7 @@ pub(crate) struct Section {
     pub(crate) to: Point,
     pub(crate) steps: Vec<Step>,
     pub(crate) spans: Vec<Span>,
-    pub(crate) frames: u64,
-    pub(crate) frame_bytes: u64,
+    frame_bytes: u64,
     /// The highest sync point that these frames record. A sync point is the sequence number of the
     /// last frame known to be synced. The frames of a discarded incomplete batch count too.
     pub(crate) sync_point: Sequence,
@@ -148,8 +147,6 @@ impl SectionBuilder {
         }
         self.section.to.place.offset += self.batch_bytes;
         self.section.to.head = self.head;
-        // `batch_frames` is 0 for a filler, a frame that has no records and belongs to no batch.
-        self.section.frames += u64::from(self.batch_frames.max(1));
         self.section.frame_bytes += self.batch_bytes;
         self.complete_steps = self.section.steps.len();
         self.batch_frames = 0;
