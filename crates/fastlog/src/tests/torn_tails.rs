@@ -63,3 +63,27 @@ fn an_entry_that_was_cut_off_does_not_come_back_within_a_segment() {
 fn an_entry_that_was_cut_off_does_not_come_back_in_a_later_segment() {
     cut_and_write_again(&unsynced(32 << 10));
 }
+
+/// The first frame of the torn batch is intact, and is the only record that entry 1 was synced.
+#[test]
+fn a_recovery_keeps_the_sync_point_of_a_torn_batch() {
+    let options = Options { segment_bytes: Some(1 << 20), ..options() };
+    let (fs, log, group) = fresh(&options);
+    log.write(append_batch(group, &[entry(1, 1, 100)])).expect("written");
+    let synced = log.entries(group, IndexRange::ALL).next().expect("one").expect("reads").place;
+    let two_frames = [2, 3, 4].map(|index| entry(index, 1, 150_000));
+    log.write(append_batch(group, &two_frames)).expect("written");
+    let with_flipped_bit = |fs: &SimFs, offset_bytes| {
+        let damage = Damage::FlippedBit { offset_bytes, bit: 3 };
+        SimFs::on(fs.disk().damaged(&synced.file, &damage).expect("a file"))
+    };
+
+    let torn = with_flipped_bit(&fs, 400_000);
+    let (_still_open, indexes) = recovered(&torn, &options);
+    assert_eq!(indexes, [1]);
+
+    let damaged = with_flipped_bit(&torn, synced.offset_bytes + 50);
+    let opened = sim_log(&damaged, &options);
+    let is_damage = matches!(&opened, Err(Error::Fault(fault)) if fault.code == Code::DAMAGE);
+    assert!(is_damage, "{opened:?}");
+}

@@ -51,7 +51,7 @@ pub(crate) struct Section {
     pub(crate) spans: Vec<Span>,
     frame_bytes: u64,
     /// The highest sync point that these frames record. A sync point is the sequence number of the
-    /// last frame known to be synced. The frames of a discarded incomplete batch count too.
+    /// last frame known to be synced. An incomplete batch does not count, because a recovery erases it.
     pub(crate) sync_point: Sequence,
     /// The sequence numbers and locations of a sample of the frames: the first frame, and then one
     /// frame about every [`KNOWN_FRAME_BYTES`] bytes.
@@ -69,6 +69,8 @@ pub(super) struct SectionBuilder {
     batch_frames: u16,
     /// The total length of these frames.
     batch_bytes: u64,
+    /// The highest sync point of all frames so far, including those of the incomplete batch.
+    sync_point: Sequence,
     /// How many steps of the section belong to complete batches.
     complete_steps: usize,
     /// Whether the incomplete batch contains a base.
@@ -116,8 +118,8 @@ impl SectionBuilder {
         frame: &Frame,
         payload: &[u8],
     ) -> Result<(), Malformed> {
+        self.sync_point = self.sync_point.max(frame.sync_point);
         let section = &mut self.section;
-        section.sync_point = section.sync_point.max(frame.sync_point);
         let is_near_known_frame = match section.known_frames.last() {
             Some((_, known)) => place.offset < known.offset + KNOWN_FRAME_BYTES,
             None => false,
@@ -147,6 +149,7 @@ impl SectionBuilder {
         }
         self.section.to.place.offset += self.batch_bytes;
         self.section.to.head = self.head;
+        self.section.sync_point = self.sync_point;
         self.section.frame_bytes += self.batch_bytes;
         self.complete_steps = self.section.steps.len();
         self.batch_frames = 0;
