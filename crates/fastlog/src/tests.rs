@@ -6,6 +6,7 @@ mod ageing;
 mod anchors;
 mod batches;
 mod bulk;
+mod callback_commit;
 mod closing;
 mod copies;
 mod counters;
