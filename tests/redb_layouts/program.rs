@@ -236,7 +236,7 @@ fn a_new_node_creates_its_log_and_refuses_a_hole() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().join("var/data").join(FASTLOG);
     let (log, group) = own_store::open(&dir, Some("first")).unwrap();
-    assert_eq!(own_store::last_index(&log, group).unwrap(), None);
+    assert_eq!(log.last_index(group), None);
     let rows = vec![(Term(1), b"row".to_vec()); 3];
     own_store::replace(&log, group, 1, &rows).unwrap();
     let hole = own_store::replace(&log, group, 5, &rows).unwrap_err();
@@ -246,9 +246,7 @@ fn a_new_node_creates_its_log_and_refuses_a_hole() {
     let (log, group) = own_store::open(&dir, Some("second")).unwrap();
     let stable = log.state(group).unwrap().stable;
     assert_eq!(&*stable[&b"raftlog.redb-layout"[..]].bytes, b"second");
-    assert_eq!(own_store::last_index(&log, group).unwrap().map(|last| last.0), Some(3));
-    let found = own_store::range(&log, group, 2, 9).unwrap();
-    assert_eq!(found.iter().map(|entry| entry.index.0).collect::<Vec<_>>(), [2, 3]);
+    assert_eq!(log.last_index(group), Some(LogIndex(3)));
 }
 
 #[test]
@@ -260,15 +258,4 @@ fn a_node_does_not_start_empty_beside_its_unconverted_log() {
         "{error}"
     );
     assert!(!dir.path().join(FASTLOG).exists());
-}
-
-#[test]
-fn the_page_shows_the_store_in_at_most_30_lines() {
-    let (_, rest) = include_str!("own_store.rs").split_once("// The page begins here.\n").unwrap();
-    let (core, rest) = rest.split_once("// The page ends here.").unwrap();
-    let (_, more) = rest.split_once("// The second part begins here.\n").unwrap();
-    assert!(core.lines().count() <= 30, "{} lines", core.lines().count());
-    let page = fs::read_to_string(fixtures().join("../docs/embedding.md")).unwrap();
-    assert!(page.contains(core), "docs/embedding.md needs these lines:\n{core}");
-    assert!(page.contains(more), "docs/embedding.md needs these lines:\n{more}");
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use fastrand::Rng;
 use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog, Options};
-use raftlog::model::{HardState, LogId, LogIndex, Term};
+use raftlog::model::{LogId, LogIndex, Term};
 
 use super::{LAYOUT, Program, STATE, Switched, convert, layout_of_peer};
 use crate::redb_layouts::generator::{Design, Files, History, Start, Step, pick};
@@ -120,9 +120,7 @@ impl Program for OwnRaft {
                     own_store::replace(&log, group, new[0].index, &rows).unwrap();
                 }
                 Step::Commit(at) if design.has_commit => {
-                    let hard = own_store::term_and_vote(&log, group).unwrap();
-                    let hard = HardState { commit: Some(LogIndex(at.index)), ..hard };
-                    batch.hard_state(group, &hard).unwrap();
+                    batch.commit_index(group, LogIndex(at.index));
                     log.write(batch).unwrap();
                 }
                 Step::Commit(_) => {}
