@@ -319,7 +319,7 @@ impl<'d> Departure<'d> {
                 None
             }
             Err(cause) => {
-                let advice = "pass a layout with the fields of that record to --redb-layout, or use `export_to`";
+                let advice = "pass a layout with the fields of that record to --redb-layout, or use `export_to` (adapters only)";
                 Some(RollbackGap::new(RollbackRoute::Layout, cause, advice).after_purge())
             }
         }

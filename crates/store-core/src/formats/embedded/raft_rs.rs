@@ -12,7 +12,8 @@ pub const USE_IMPORT_FROM: &str =
     "let the application's own store read the log, with `import_from`";
 
 /// What to do if raftlog cannot write the application's records or rows.
-pub(crate) const USE_EXPORT_TO: &str = "let the application write its own store, with `export_to`";
+pub(crate) const USE_EXPORT_TO: &str =
+    "let the application write its own store, with `export_to` (adapters only)";
 
 /// The records of raft-rs that have no field in FastLog.
 pub(crate) const STORED_WHOLE: [Record; 2] = [Record::Members, Record::Snapshot];

@@ -126,7 +126,7 @@ impl<'s> WayBack<'s> {
         for key in keys {
             let layout = GroupLayout::in_store(&state, self.store, group);
             let way_out = "omit that --redb-key, and add the field to the layout file for --redb-layout, or \
-                 use `export_to`";
+                 use `export_to` (adapters only)";
             let applied = key.apply(&mut state, layout, file.as_deref());
             applied.map_err(|what| self.refusals(group).refused(&what, way_out))?;
         }

@@ -50,7 +50,7 @@ impl Stale {
             Fix::Layout => {
                 "if it describes the log, pass a layout file that has a [[record]] with \
                 its fields to --redb-layout, or let the application write its store with \
-                `export_to`"
+                `export_to` (adapters only)"
                     .to_owned()
             }
         };

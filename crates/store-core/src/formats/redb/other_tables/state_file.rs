@@ -102,8 +102,8 @@ impl StateFile {
                     "this file still holds an older Raft log, in other tables than those that the \
                      rollback would write, and the application would start on that log"
                         .to_owned(),
-                way_out: "let the application write its own store, with `export_to`; or pass the \
-                    layout of this file to --redb-layout"
+                way_out: "let the application write its own store, with `export_to` (adapters \
+                    only); or pass the layout of this file to --redb-layout"
                     .to_owned(),
             }),
         }
