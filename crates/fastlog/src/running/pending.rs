@@ -76,13 +76,18 @@ pub(super) struct Checked {
     pub(super) is_vote: bool,
     /// Whether the batch does more than move commit indexes.
     pub(super) changes_more_than_commits: bool,
-    added_groups: u64,
-    removed_groups: u64,
+}
+
+/// The groups that the batch being checked creates, renames and removes.
+#[derive(Default)]
+struct GroupChanges {
+    added: u64,
+    removed: u64,
     /// For each name that the batch assigns or frees: its new owner, or `None` if freed.
     owners: Option<BTreeMap<GroupId, Option<GroupNo>>>,
 }
 
-impl Checked {
+impl GroupChanges {
     /// Records that the batch gives the name `id` to `group`, unless another group has that name.
     /// `owner_before` had it before the batch.
     fn assign_name(
@@ -175,11 +180,20 @@ impl PendingGroups {
     /// Checks a batch against everything that was accepted before it, and records what it changes.
     /// Adds the records of the hard states that the batch sets only in part. A refused batch changes
     /// nothing in the log.
+    #[inline(always)]
     pub(super) fn check(
         &mut self,
         batch: &mut Batch,
         context: &Context,
     ) -> Result<Checked, Refusal> {
+        check_size(&batch.payload)?;
+        if batch.largest_bytes as u64 > self.entry_bytes_max {
+            let limit = usize::try_from(self.entry_bytes_max).unwrap_or(usize::MAX);
+            return Err(TooLarge { what: "entry", len: batch.largest_bytes, limit }.into());
+        }
+        if self.continues_group(batch, context.op) {
+            return Ok(Checked { is_vote: false, changes_more_than_commits: true });
+        }
         let checked = self.check_effects(batch, context);
         if checked.is_err() {
             self.undo();
@@ -188,21 +202,31 @@ impl PendingGroups {
         checked
     }
 
+    /// The usual case: the batch only appends after the last entry of a group. If so, this records it.
     #[inline(always)]
-    fn check_effects(&mut self, batch: &mut Batch, context: &Context) -> Result<Checked, Refusal> {
-        check_size(&batch.payload)?;
-        if batch.largest_bytes as u64 > self.entry_bytes_max {
-            let limit = usize::try_from(self.entry_bytes_max).unwrap_or(usize::MAX);
-            return Err(TooLarge { what: "entry", len: batch.largest_bytes, limit }.into());
+    fn continues_group(&mut self, batch: &Batch, op: OpNo) -> bool {
+        if let [Effect { group, change: Change::Append(range) }] = batch.effects.as_slice()
+            && let Some(TrackedGroup { pending, .. }) = self.groups.get_mut(*group)
+            && let Some(extent) = &mut pending.extent
+            && extent.extend(*range)
+        {
+            pending.entries_op = op;
+            return true;
         }
+        false
+    }
+
+    #[inline(never)]
+    fn check_effects(&mut self, batch: &mut Batch, context: &Context) -> Result<Checked, Refusal> {
         let mut checked = Checked::default();
+        let mut changes = GroupChanges::default();
         for effect in batch.effects.as_slice() {
-            self.check_effect(effect, context, &mut checked)?;
+            self.check_effect(effect, context, &mut checked, &mut changes)?;
         }
         if batch.added_bytes > 0 {
             self.add_hard_states(batch)?;
         }
-        let count = (self.count + checked.added_groups).saturating_sub(checked.removed_groups);
+        let count = (self.count + changes.added).saturating_sub(changes.removed);
         // A log that already has more groups than the limit may keep them, but may not gain more.
         if count > self.groups_max.max(self.count) {
             return Err(Refusal::TooManyGroups { limit: self.groups_max });
@@ -245,6 +269,7 @@ impl PendingGroups {
         effect: &Effect,
         context: &Context,
         checked: &mut Checked,
+        changes: &mut GroupChanges,
     ) -> Result<(), Refusal> {
         let Effect { group, ref change } = *effect;
         let tables = context.tables;
@@ -255,17 +280,17 @@ impl PendingGroups {
         match change {
             Change::Name(id) => {
                 let owner = tables.names.get(id).or_else(|| self.names.get(id));
-                checked.assign_name(id, group, owner.copied())?;
+                changes.assign_name(id, group, owner.copied())?;
                 if !before.exists {
-                    checked.added_groups += 1;
+                    changes.added += 1;
                 }
             }
             _ if !before.exists => return Err(Refusal::UnknownGroup { group }),
             Change::Remove => {
                 if let Some(removed) = tables.group(group) {
-                    checked.owners.get_or_insert_default().insert(removed.id.clone(), None);
+                    changes.owners.get_or_insert_default().insert(removed.id.clone(), None);
                 }
-                checked.removed_groups += 1;
+                changes.removed += 1;
             }
             _ => {}
         }

@@ -299,10 +299,10 @@ impl Queue {
         }
     }
 
-    /// A flushed batch whose memory a new batch can reuse.
+    /// The buffer of a flushed batch, which a new batch can reuse.
     #[inline(always)]
-    pub(super) fn take_reusable(&mut self) -> Option<Accepted> {
-        self.reusable.pop()
+    pub(super) fn take_reusable(&mut self) -> Option<Arc<Vec<u8>>> {
+        self.reusable.pop().map(|flushed| flushed.bytes)
     }
 
     /// Keeps flushed batches so that new ones can reuse their memory. Returns the batches that the

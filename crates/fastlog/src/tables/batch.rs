@@ -113,19 +113,28 @@ pub(crate) enum Effects {
 }
 
 impl Effects {
-    #[inline]
+    #[inline(always)]
     pub(super) fn push(&mut self, group: GroupNo, change: Change) {
-        let effect = Effect { group, change };
-        *self = match std::mem::take(self) {
-            Effects::None => Effects::One(effect),
-            Effects::One(first) => Effects::Many(vec![first, effect]),
-            Effects::Many(mut all) => {
-                all.push(effect);
-                Effects::Many(all)
-            }
-        };
+        if matches!(self, Effects::None) {
+            *self = Effects::One(Effect { group, change });
+        } else {
+            self.push_further(Effect { group, change });
+        }
     }
 
+    fn push_further(&mut self, effect: Effect) {
+        let all = match std::mem::take(self) {
+            Effects::None => vec![effect],
+            Effects::One(first) => vec![first, effect],
+            Effects::Many(mut all) => {
+                all.push(effect);
+                all
+            }
+        };
+        *self = Effects::Many(all);
+    }
+
+    #[inline(always)]
     pub(crate) fn as_slice(&self) -> &[Effect] {
         match self {
             Effects::None => &[],

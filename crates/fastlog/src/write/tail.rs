@@ -60,13 +60,13 @@ impl Tail {
 
     /// Adds a batch and completes the headers of its frames. The batch goes into the current
     /// segment if it fits, otherwise into the next one. A batch that is larger than a segment gets
-    /// a segment of its own. `flushed` is an earlier batch whose memory can be reused.
-    #[inline]
+    /// a segment of its own. `reusable` is the buffer of an earlier batch.
+    #[inline(always)]
     pub(crate) fn add(
         &mut self,
         mut payload: Payload,
         syncs: &Syncs,
-        flushed: Option<Accepted>,
+        reusable: Option<Arc<Vec<u8>>>,
     ) -> Accepted {
         let len = payload.bytes().len() as u64;
         let offset = self.end.place.offset;
@@ -81,7 +81,7 @@ impl Tail {
         let end = FramePlace { offset: place.offset.saturating_add(len), ..place };
         self.end = Point { place: end, head: ChainHead { next, previous } };
         let (bytes, later_frame_offsets) = payload.into_parts();
-        let bytes = into_arc(bytes, flushed.map(|flushed| flushed.bytes));
+        let bytes = into_arc(bytes, reusable);
         Accepted {
             place,
             bytes,

@@ -53,6 +53,17 @@ impl GroupExtent {
         }
     }
 
+    /// Adds `range` if it directly follows the group's entries, and returns whether it does.
+    #[inline(always)]
+    pub(crate) fn extend(&mut self, range: IndexRange) -> bool {
+        let Some(bounds) = self.bounds else { return false };
+        if bounds.last().next() != Some(range.first()) {
+            return false;
+        }
+        self.bounds = IndexRange::new(bounds.first(), range.last());
+        true
+    }
+
     fn after_append(self, range: IndexRange) -> Result<GroupExtent, Refusal> {
         let found = range.first();
         // New entries may replace existing ones, so they may begin anywhere from `lowest` to
