@@ -12,7 +12,7 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Durability};
 use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal};
 use raftlog_model::{
-    Entry, HardState, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
+    Entry, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
 };
 use raftlog_store_core::formats::embedded::{GroupLayout, Record, with_lookup};
 
@@ -64,6 +64,13 @@ impl Group {
         self.engine().state(self.number).unwrap_or_default()
     }
 
+    /// The indexes of the entries. Unlike [`Group::state`], this copies no keys.
+    #[doc(hidden)]
+    pub fn bounds(&self) -> Option<IndexRange> {
+        let engine = self.engine();
+        IndexRange::new(engine.first_index(self.number)?, engine.last_index(self.number)?)
+    }
+
     /// Like [`Group::state`]. A group that was removed must not look like one that has never voted.
     #[doc(hidden)]
     pub fn known_state(&self) -> Result<LogState, Error> {
@@ -102,8 +109,12 @@ impl Group {
     /// If the record is too large.
     pub fn set_vote(&self, batch: &mut Batch, hard: HardState, bytes: &[u8]) -> Result<(), Error> {
         let mut state = self.state();
+        if hard.commit.is_some() {
+            batch.hard_state(self.number, &hard)?;
+        } else {
+            batch.term_and_vote(self.number, hard.term, hard.vote.clone())?;
+        }
         state.hard = HardState { commit: hard.commit.or(state.hard.commit), ..hard };
-        batch.hard_state(self.number, &state.hard)?;
         // The key gets only what the HardState cannot hold, if the two give `bytes` again.
         let value = self.layout().fold(&state, Record::Vote, bytes);
         self.set_key(batch, &state, Record::Vote, value)
@@ -112,15 +123,16 @@ impl Group {
     /// Replaces the commit index. Alone in a batch that nobody waits for, this costs no sync.
     ///
     /// # Errors
-    /// If the stored vote is too large.
+    /// None. The result is part of the released signature.
     pub fn set_commit(&self, batch: &mut Batch, commit: Option<LogIndex>) -> Result<(), Error> {
-        Ok(batch.hard_state(self.number, &HardState { commit, ..self.state().hard })?)
+        batch.commit_index(self.number, commit);
+        Ok(())
     }
 
     /// Removes the entries from `first` on.
     pub fn truncate(&self, batch: &mut Batch, first: LogIndex) {
         self.records.membership_change.truncating_from(first);
-        if let Some(bounds) = self.state().bounds
+        if let Some(bounds) = self.bounds()
             && first <= bounds.last()
         {
             batch.truncate(self.number, first.max(bounds.first()));

@@ -189,7 +189,7 @@ impl<T: Types, K: Codec> Store<T, K> {
 
     /// The last purged entry, and the last entry.
     pub(crate) async fn ends(&self) -> Result<(Option<T::LogId>, Option<T::LogId>), Error> {
-        let last = self.log_id_at(self.group.state().bounds.map(IndexRange::last)).await?;
+        let last = self.log_id_at(self.group.bounds().map(IndexRange::last)).await?;
         let purged: Option<T::LogId> = self.value(Record::Purged)?;
         Ok((purged.clone(), last.or(purged)))
     }

@@ -149,7 +149,7 @@ impl Storage for LogStore {
     }
 
     fn last_index(&self) -> raft::Result<u64> {
-        Ok(self.group.state().bounds.map_or_else(|| self.base().0, |bounds| bounds.last().0))
+        Ok(self.group.bounds().map_or_else(|| self.base().0, |bounds| bounds.last().0))
     }
 
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {

@@ -101,7 +101,9 @@ impl LogStore {
     /// raft-rs hands out a snapshot only if it replaces the whole log and the members.
     fn add_installed_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
         self.group.truncate(batch, LogIndex(0));
-        self.add_marker(batch, snapshot)?;
+        let marker = self.marker_of(snapshot)?;
+        let applied = AppliedAndSynced::through(marker.index);
+        batch.install_snapshot(self.group.number(), &marker, applied)?;
         self.set_snapshot(batch, snapshot)?;
         let members = self.encoded(snapshot.get_metadata().get_conf_state())?;
         self.group.set_record(batch, Record::Members, &members)
@@ -212,7 +214,7 @@ impl LogStore {
     /// If the log ends before the snapshot, or the write or the sync fails.
     pub fn save_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
         let index = LogIndex(snapshot.get_metadata().index);
-        let last = self.group.state().bounds.map_or(LogIndex(self.base().0), IndexRange::last);
+        let last = self.group.bounds().map_or(LogIndex(self.base().0), IndexRange::last);
         if index > last {
             return Err(Refusal::BeyondEnd { index, last }.into());
         }
@@ -257,16 +259,21 @@ impl LogStore {
     }
 
     /// Removes the entries through the index of `snapshot`, unless the log begins after that index.
+    /// Unlike an installation, this is refused if the log has another entry there.
     fn add_marker(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
-        let metadata = snapshot.get_metadata();
-        let id = log_id(metadata.index, metadata.term);
-        if self.group.state().compacted.is_some_and(|known| known.index >= id.index) {
+        let marker = self.marker_of(snapshot)?;
+        if self.group.state().compacted.is_some_and(|known| known.index >= marker.index) {
             return Ok(());
         }
-        let note = SharedBytes::from(self.encoded(metadata.get_conf_state())?);
-        let marker = SnapshotNote { index: id.index, term: id.term, id: None, note };
-        let applied = AppliedAndSynced::through(id.index);
+        let applied = AppliedAndSynced::through(marker.index);
         Ok(batch.snapshot_marker(self.group.number(), &marker, applied)?)
+    }
+
+    fn marker_of(&self, snapshot: &Snapshot) -> Result<SnapshotNote, Error> {
+        let metadata = snapshot.get_metadata();
+        let id = log_id(metadata.index, metadata.term);
+        let note = SharedBytes::from(self.encoded(metadata.get_conf_state())?);
+        Ok(SnapshotNote { index: id.index, term: id.term, id: None, note })
     }
 
     /// Replaces the snapshot record. A program that kept only the metadata in redb finds it in that form again

@@ -10,7 +10,7 @@ use crate::resume::ResumeRule;
 use crate::{Error, Group, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
-use raftlog_model::{HardState, IoError, LogId, LogIndex, LogState};
+use raftlog_model::{IoError, LogId, LogIndex, LogState};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{GroupLayout, PurgedMembership, Record};
 
@@ -122,7 +122,7 @@ impl Group {
         let mut state = self.known_state()?;
         let stored = self.records.stored_form(&self.log.settings, Record::Vote, &vote.bytes)?;
         let of_vote = Records::hard_state(self.layout(), &stored, vote);
-        batch.hard_state(self.number, &HardState { commit: state.hard.commit, ..of_vote })?;
+        batch.term_and_vote(self.number, of_vote.term, of_vote.vote)?;
         self.write_record(batch, &mut state, Record::Vote, vote)?;
         self.resume_rule().write_restart_vote(batch, &mut state)
     }
@@ -141,7 +141,7 @@ impl Group {
         let is_purged = index <= state.compacted.map(|id| id.index);
         let can_be_stored = is_in_log || is_purged;
         if can_be_stored && index != state.hard.commit {
-            batch.hard_state(self.number, &HardState { commit: index, ..state.hard.clone() })?;
+            batch.commit_index(self.number, index);
         }
         self.records.membership_change.committing_through(index);
 
@@ -206,8 +206,7 @@ impl Group {
         if committed.id.index > last {
             return Ok(());
         }
-        let commit = Some(committed.id.index);
-        batch.hard_state(self.number, &HardState { commit, ..state.hard.clone() })?;
+        batch.commit_index(self.number, committed.id.index);
         self.write_record(batch, state, Record::Committed, &committed)
     }
 

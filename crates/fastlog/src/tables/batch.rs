@@ -378,12 +378,12 @@ impl Batch {
     pub fn term_and_vote(
         &mut self,
         group: GroupNo,
-        term: Term,
+        term: impl Into<Option<Term>>,
         vote: Option<Vote>,
     ) -> Result<(), Refusal> {
         let candidate_bytes = check_candidate(vote.as_ref())?;
         self.added_bytes += RECORD_BYTES_MAX + candidate_bytes;
-        let hard = HardState { term: Some(term), vote, commit: None };
+        let hard = HardState { term: term.into(), vote, commit: None };
         self.effects.push(group, Change::SetVote(Arc::new(hard)));
         Ok(())
     }
