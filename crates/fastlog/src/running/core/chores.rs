@@ -218,6 +218,7 @@ impl Core {
         if state.purging.thread == Some(current().id()) {
             state.purging.thread = None;
         }
+        self.flush_wakeups.fetch_add(1, Ordering::Relaxed);
         self.wake(state);
         for chore in Chore::ALL {
             self.chore_is_due.get(chore).notify_all();
