@@ -322,7 +322,7 @@ impl State {
     /// When the log's own thread is to flush: zero means now, and `None` means that the queue is empty.
     pub(super) fn background_flush_due(&self) -> Option<Duration> {
         let due = self.queue.flush_due()?.max(self.queue.retry_at);
-        let Some(commit) = &self.waiters.callback_commit else { return Some(due) };
+        let Some(commit) = self.waiters.active_callback_commit() else { return Some(due) };
         let Some(mut until) = commit.delays_flush_until() else { return Some(due) };
         if self.promise.is_memory_first() {
             // The promise lets an entry wait for one flush before its own begins, and no longer.
@@ -336,7 +336,7 @@ impl State {
         if self.writer.is_none() || !self.waiters.group_commit.flusher_may_poll() {
             return None;
         }
-        self.waiters.callback_commit.as_ref()?.expects_batches_until()
+        self.waiters.active_callback_commit()?.expects_batches_until()
     }
 
     /// Whether a purge must flush first. This is so in two cases: the caller of the purge may have

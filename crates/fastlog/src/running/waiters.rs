@@ -1,5 +1,6 @@
 //! The threads and callbacks that wait for operations.
 
+use crate::policy::Ack;
 use crate::running::callback_commit::CallbackCommit;
 use crate::running::group_commit::GroupCommit;
 use crate::running::watchers::Watchers;
@@ -39,6 +40,16 @@ impl Waiters {
             sleepers: 0,
             submitters: 0,
             pauses: 0,
+        }
+    }
+
+    /// The group commit of callbacks, unless a callback waits only for a write, as it does for a commit
+    /// index. Its node stands still until then, and gains nothing from a shared sync.
+    pub(super) fn active_callback_commit(&self) -> Option<&CallbackCommit> {
+        if self.watchers.first(Ack::Written).is_some() {
+            None
+        } else {
+            self.callback_commit.as_ref()
         }
     }
 

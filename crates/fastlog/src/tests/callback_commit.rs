@@ -91,6 +91,19 @@ fn wait_for_all(callbacks: Vec<Receiver<Result<(), Error>>>) {
 }
 
 #[test]
+fn a_callback_that_waits_only_for_the_write_is_not_delayed() {
+    fail_if_stuck(|| {
+        let node = Node::new(Strategy::MemFirst, SLOW_SYNC);
+        node.begin_busy_period();
+        let ticket = node.log.submit(append_batch(node.groups[0], &[entry(2, 1, 10)]));
+        let (sender, receiver) = channel();
+        let callback = move |result| sender.send(result).expect("received");
+        ticket.expect("accepted").when(Ack::Written, callback);
+        wait_for_all(vec![receiver]);
+    });
+}
+
+#[test]
 fn sixteen_groups_with_callbacks_share_one_sync_per_round() {
     fail_if_stuck(|| {
         for strategy in Strategy::ALL {
