@@ -91,7 +91,7 @@ mod tests {
 
     use super::*;
     use crate::mode::Mode;
-    use crate::oracle::{Action, GroupContents, History, promise_of};
+    use crate::oracle::{Change, GroupContents, History, promise_of};
     use crate::workload::next_entry;
     use raftlog_model::{Durability, GroupId};
 
@@ -101,16 +101,16 @@ mod tests {
         let mode = Mode { durability: Durability::Low, ..Mode::default() };
         let mut history = History::new(promise_of(&mode, 8));
         let id = GroupId::named("g");
-        let mut accept = |action| {
-            let op = history.accept(vec![(id.clone(), action)]);
+        let mut accept = |change| {
+            let op = history.accept_changes(vec![(id.clone(), change)]);
             history.acknowledge(op, Duration::from_millis(1));
         };
-        accept(Action::Create);
+        accept(Change::Create);
         let mut held = GroupContents::default();
         for _ in 0..3 {
             let entry = next_entry(&held);
             held.entries.push(entry.clone());
-            accept(Action::Append(vec![entry]));
+            accept(Change::Append(vec![entry]));
         }
         history.losses(&history.promises(Duration::from_millis(5)).0)
     }

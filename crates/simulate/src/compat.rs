@@ -1,9 +1,73 @@
-//! Deprecated aliases of renamed methods, kept so that code written for earlier releases compiles.
+//! Released types and aliases of renamed methods, kept so that code written for earlier releases
+//! compiles.
 
 use std::time::Duration;
 
-use crate::oracle::{History, ModePromise, Model, OpNumber, Promises, State};
+use crate::oracle::{Change, Changes, History, ModePromise, Model, OpNumber, Promises, State};
 use crate::{Shape, ShapeText, Stop};
+use raftlog_model::{Entry, GroupId, HardState, LogId, LogIndex, SnapshotNote, StableValue};
+
+/// A change to one group.
+#[derive(Clone, Debug)]
+pub enum Action {
+    /// Appends entries, replacing any existing entries at or after the first new index.
+    Append(Vec<Entry>),
+    /// Removes all entries from this index on.
+    Truncate(LogIndex),
+    /// Removes all entries through this one, and remembers where the log now starts.
+    Compact(LogId),
+    /// Removes all entries through this index, without remembering where the log now starts. At
+    /// least one entry must stay.
+    Forget(LogIndex),
+    /// Writes a snapshot marker, which removes all entries that the snapshot covers. The log then
+    /// starts after the snapshot, even if the snapshot ends beyond the last entry.
+    Marker(SnapshotNote),
+    /// Writes a snapshot note, which records the newest snapshot without removing any entries.
+    Note(SnapshotNote),
+    /// Sets term, vote and commit index.
+    Hard(HardState),
+    /// Sets a stable key.
+    Put(Vec<u8>, StableValue),
+    /// Removes a stable key.
+    Delete(Vec<u8>),
+    /// Creates the group.
+    Create,
+}
+
+/// An operation: changes that take effect together.
+pub type Actions = Vec<(GroupId, Action)>;
+
+/// Converts an operation to the simulator's own type, which can be extended.
+pub(crate) fn changes_of(actions: &Actions) -> Changes {
+    actions.iter().map(|(id, action)| (id.clone(), change_of(action.clone()))).collect()
+}
+
+fn change_of(action: Action) -> Change {
+    match action {
+        Action::Append(entries) => Change::Append(entries),
+        Action::Truncate(first) => Change::Truncate(first),
+        Action::Compact(through) => Change::Compact(through),
+        Action::Forget(through) => Change::Forget(through),
+        Action::Marker(snapshot) => Change::Marker(snapshot),
+        Action::Note(snapshot) => Change::Note(snapshot),
+        Action::Hard(hard) => Change::Hard(hard),
+        Action::Put(key, value) => Change::Put(key, value),
+        Action::Delete(key) => Change::Delete(key),
+        Action::Create => Change::Create,
+    }
+}
+
+impl Model {
+    /// Applies an operation.
+    pub fn apply(&mut self, actions: &Actions) {
+        self.apply_changes(&changes_of(actions));
+    }
+
+    /// Whether a log would accept the operation.
+    pub fn admits(&self, actions: &Actions) -> bool {
+        self.admits_changes(&changes_of(actions))
+    }
+}
 
 impl ShapeText {
     #[doc(hidden)]

@@ -82,7 +82,8 @@ pub fn describe_case(options: &Options, config: RunConfig, case: &Case) -> Vec<S
     let Some(point) = record.points.get(case.point) else { return Vec::new() };
     let mut lines = Vec::new();
     let acknowledged = point.must_survive(case).acknowledged.0;
-    let last_op = acknowledged.checked_sub(1).and_then(|position| record.history.op(position));
+    let last_op =
+        acknowledged.checked_sub(1).and_then(|position| record.history.operation(position));
     if let Some((_, Some(time))) = last_op {
         let ms = time.as_micros() as f64 / 1000.0;
         lines.push(format!("acknowledged: through operation {acknowledged}, at {ms:.1} ms"));

@@ -9,7 +9,7 @@ use crate::engine::{self, QUEUE_ENTRIES};
 use crate::latency::DiskTimes;
 use crate::mode::{Flushing, Mode, Order};
 use crate::options::Stop;
-use crate::oracle::{Action, Actions, FailedCheck, History, OpNumber, promise_of};
+use crate::oracle::{Change, Changes, FailedCheck, History, OpNumber, promise_of};
 use crate::recording::{Record, Recorder};
 use crate::trial::Continuation;
 use crate::workload::Step;
@@ -27,7 +27,7 @@ pub enum LateOperation {
     #[default]
     None,
     /// Will be submitted during the next sync of a file.
-    Waiting(Arc<FastLog>, Actions),
+    Waiting(Arc<FastLog>, Changes),
     /// Was submitted, and waits for its acknowledgement.
     Submitted(OpNumber, Result<Ticket, Error>),
 }
@@ -36,9 +36,9 @@ impl LateOperation {
     /// Submits an operation that is [`LateOperation::Waiting`]. Otherwise does nothing.
     pub fn submit(&mut self, history: &mut History) {
         *self = match std::mem::take(self) {
-            LateOperation::Waiting(log, actions) => {
-                let batch = engine::encode(&log, &actions);
-                let op = history.accept(actions);
+            LateOperation::Waiting(log, changes) => {
+                let batch = engine::encode(&log, &changes);
+                let op = history.accept_changes(changes);
                 LateOperation::Submitted(op, batch.and_then(|batch| log.submit(batch)))
             }
             other => other,
@@ -210,7 +210,7 @@ impl Run {
         let until_durable = matches!(step, Step::Ready(_));
         match step {
             Step::Submit(operations) => self.submit(operations, until_durable)?,
-            Step::Ready(actions) => self.submit(std::slice::from_ref(actions), until_durable)?,
+            Step::Ready(changes) => self.submit(std::slice::from_ref(changes), until_durable)?,
             Step::Purge => {
                 self.log()?.purge()?;
             }
@@ -261,7 +261,7 @@ impl Run {
 
     /// Submits `operations` together and waits for their acknowledgements. With `until_durable` it
     /// also waits until they are durable, as a node does before it sends messages.
-    fn submit(&mut self, operations: &[Actions], until_durable: bool) -> Result<(), Error> {
+    fn submit(&mut self, operations: &[Changes], until_durable: bool) -> Result<(), Error> {
         let mut tickets = Vec::new();
         let (operations, late) = self.split_off_late(operations);
         if let Err(error) = self.submit_each(operations, until_durable, &mut tickets) {
@@ -274,8 +274,8 @@ impl Run {
             }
             return Err(error);
         }
-        if let (Some(actions), Some(log)) = (late, &self.log) {
-            self.recorder.notes().late = LateOperation::Waiting(Arc::clone(log), actions.clone());
+        if let (Some(changes), Some(log)) = (late, &self.log) {
+            self.recorder.notes().late = LateOperation::Waiting(Arc::clone(log), changes.clone());
         }
         for (op, ticket) in tickets {
             self.recorder.notes().history.call_begins();
@@ -294,19 +294,19 @@ impl Run {
     /// Submits the operations in order. Adds a ticket for each one that must be waited for.
     fn submit_each(
         &mut self,
-        operations: &[Actions],
+        operations: &[Changes],
         until_durable: bool,
         tickets: &mut Vec<(OpNumber, Ticket)>,
     ) -> Result<(), Error> {
-        for actions in operations {
-            let op = self.recorder.begin_operation(actions);
+        for changes in operations {
+            let op = self.recorder.begin_operation(changes);
             let log = self.log()?;
-            if let [(id, Action::Create)] = actions.as_slice() {
+            if let [(id, Change::Create)] = changes.as_slice() {
                 log.create_group(id)?;
                 self.acknowledge(op)?;
                 continue;
             }
-            let ticket = log.submit(engine::encode(log, actions)?)?;
+            let ticket = log.submit(engine::encode(log, changes)?)?;
             let is_acknowledged = ticket.ack() == Ack::Accepted;
             if is_acknowledged {
                 self.acknowledge(op)?;
@@ -328,12 +328,12 @@ impl Run {
     /// are being synced.
     fn split_off_late<'a>(
         &self,
-        operations: &'a [Actions],
-    ) -> (&'a [Actions], Option<&'a Actions>) {
+        operations: &'a [Changes],
+    ) -> (&'a [Changes], Option<&'a Changes>) {
         let Some((last, others)) = operations.split_last() else { return (operations, None) };
-        let mut actions = operations.iter().flatten().map(|(_, action)| action);
-        let queued_entries = |action: &Action| match action {
-            Action::Append(entries) => entries.len().max(1),
+        let mut changes = operations.iter().flatten().map(|(_, change)| change);
+        let queued_entries = |change: &Change| match change {
+            Change::Append(entries) => entries.len().max(1),
             _ => 1,
         };
         // With a full queue, the late operation would block until the sync ends. That would be a
@@ -344,12 +344,12 @@ impl Run {
                 QUEUE_ENTRIES.min(threshold_entries.saturating_mul(2))
             }
         };
-        let has_room = actions.clone().map(queued_entries).sum::<usize>() <= queue_max as usize;
-        let creates_group = actions.any(|action| matches!(action, Action::Create));
+        let has_room = changes.clone().map(queued_entries).sum::<usize>() <= queue_max as usize;
+        let creates_group = changes.any(|change| matches!(change, Change::Create));
         // A compaction waits until everything before it is flushed, so it would also wait for the
         // sync.
         let compacts =
-            last.iter().any(|(_, action)| matches!(action, Action::Compact(_) | Action::Marker(_)));
+            last.iter().any(|(_, change)| matches!(change, Change::Compact(_) | Change::Marker(_)));
         let can_be_late = self.shows_only_durable()
             && !others.is_empty()
             && has_room
@@ -365,9 +365,9 @@ impl Run {
             LateOperation::None => return Ok(()),
             LateOperation::Submitted(op, ticket) => (op, ticket?),
             // The other operations needed no sync, so the late one was not submitted yet.
-            LateOperation::Waiting(log, actions) => {
-                let op = self.recorder.notes().history.accept(actions.clone());
-                (op, log.submit(engine::encode(&log, &actions)?)?)
+            LateOperation::Waiting(log, changes) => {
+                let op = self.recorder.notes().history.accept_changes(changes.clone());
+                (op, log.submit(engine::encode(&log, &changes)?)?)
             }
         };
         self.recorder.notes().history.call_begins();

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::check::Check;
 use crate::mode::{Flushing, Mode};
 use crate::oracle::{
-    self, Action, Actions, FailedCheck, GroupContents, History, OpNumber, Promises, State,
+    self, Change, Changes, FailedCheck, GroupContents, History, OpNumber, Promises, State,
 };
 use raftlog_fastlog::format::{FRAMES_OFFSET, LogUid};
 use raftlog_fastlog::policy::Flush;
@@ -58,25 +58,25 @@ pub fn open(fs: &SimFs, clock: &SimClock, options: &Options) -> Result<FastLog, 
 }
 
 /// Converts one operation to a FastLog batch.
-pub fn encode(log: &FastLog, actions: &Actions) -> Result<Batch, Error> {
+pub fn encode(log: &FastLog, changes: &Changes) -> Result<Batch, Error> {
     let mut batch = Batch::new();
     // The log removes only entries that the program has applied. Here, all of them count as
     // applied.
     let applied = AppliedAndSynced::through(LogIndex(u64::MAX));
-    for (id, action) in actions {
+    for (id, change) in changes {
         // Groups are created by `FastLog::create_group`, not in a batch.
         let Some(group) = log.group(id) else { continue };
-        match action {
-            Action::Append(entries) => batch.append(group, entries)?,
-            Action::Truncate(first) => batch.truncate(group, *first),
-            Action::Compact(through) => batch.compact(group, *through, applied),
-            Action::Marker(snapshot) => batch.snapshot_marker(group, snapshot, applied)?,
-            Action::Note(snapshot) => batch.snapshot_note(group, snapshot)?,
-            Action::Hard(hard) => batch.hard_state(group, hard)?,
-            Action::Put(key, value) => batch.set_stable(group, key, value)?,
-            Action::Delete(key) => batch.remove_stable(group, key)?,
+        match change {
+            Change::Append(entries) => batch.append(group, entries)?,
+            Change::Truncate(first) => batch.truncate(group, *first),
+            Change::Compact(through) => batch.compact(group, *through, applied),
+            Change::Marker(snapshot) => batch.snapshot_marker(group, snapshot, applied)?,
+            Change::Note(snapshot) => batch.snapshot_note(group, snapshot)?,
+            Change::Hard(hard) => batch.hard_state(group, hard)?,
+            Change::Put(key, value) => batch.set_stable(group, key, value)?,
+            Change::Delete(key) => batch.remove_stable(group, key)?,
             // FastLog workloads never contain `Forget`, which only raft-fastlog supports.
-            Action::Create | Action::Forget(_) => {}
+            Change::Create | Change::Forget(_) => {}
         }
     }
     Ok(batch)

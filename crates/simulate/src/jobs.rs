@@ -20,7 +20,7 @@ use crate::engine::{self, read_file};
 use crate::explore::{complete_image, sampling_at_point};
 use crate::mode::Mode;
 use crate::options::Options;
-use crate::oracle::{Action, FailedCheck};
+use crate::oracle::{Change, FailedCheck};
 use crate::outcome::Finding;
 use crate::replay::{Error, Found, Replayed, image_of, no_such_case};
 use raftlog_model::{Entry, GroupId, HardState, IoError, LogIndex, Term};
@@ -310,13 +310,13 @@ fn write_log(options: &Options, fs: &SimFs) -> Result<(), raftlog_fastlog::Error
     // Every ninth entry begins a new term.
     let term = |index: u64| Term(shape.first_term + index / 9);
     let hard = HardState { term: Some(term(ENTRIES)), ..HardState::default() };
-    let mut actions = vec![Action::Hard(hard)];
+    let mut changes = vec![Change::Hard(hard)];
     for (index, size) in (1..=ENTRIES).zip(shape.payload_bytes.iter().cycle()) {
         let payload = vec![0xd0 + index as u8; (*size).max(8)];
-        actions.push(Action::Append(vec![Entry::command(LogIndex(index), term(index), &payload)]));
+        changes.push(Change::Append(vec![Entry::command(LogIndex(index), term(index), &payload)]));
     }
-    for action in actions {
-        log.write(engine::encode(&log, &vec![(id.clone(), action)])?)?;
+    for change in changes {
+        log.write(engine::encode(&log, &vec![(id.clone(), change)])?)?;
     }
     log.close()
 }

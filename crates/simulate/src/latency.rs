@@ -119,9 +119,9 @@ impl FromStr for DiskModel {
 /// When the file cannot be made, written, synced or removed.
 pub fn measure_disk(fs: &dyn Vfs, clock: &dyn Clock, dir: &Path) -> Result<DiskModel, IoError> {
     let path = dir.join(format!("raftlog-simulate.{}.tmp", std::process::id()));
-    let error = |action: &'static str| {
+    let error = |change: &'static str| {
         let path = path.clone();
-        move |error| IoError::new(action, path, error)
+        move |error| IoError::new(change, path, error)
     };
     let file = fs.open(&path, OpenMode::CreateNew).map_err(error("create"))?;
     let medians = medians(file.as_ref(), clock).map_err(error("measure with"));

@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::check::Check;
 use crate::engine::{self, QUEUE_ENTRIES, open_and_read};
 use crate::mode::Mode;
-use crate::oracle::{self, Action, Actions, FailedCheck, History, Model, OpNumber, promise_of};
+use crate::oracle::{self, Change, Changes, FailedCheck, History, Model, OpNumber, promise_of};
 use crate::outcome::Finding;
 use crate::shape::Shape;
 use crate::workload::{Step, endless_steps};
@@ -142,17 +142,17 @@ pub fn work(
             _ => {}
         }
         let mut tickets: Vec<(usize, Ticket)> = Vec::new();
-        for actions in step.operations() {
+        for changes in step.operations() {
             done += 1;
             if done <= task.from {
                 continue;
             }
             report(ChildMessage::Submitting(done)).map_err(failed)?;
-            if let [(id, Action::Create)] = actions.as_slice() {
+            if let [(id, Change::Create)] = changes.as_slice() {
                 log.create_group(id)?;
                 report(ChildMessage::Acknowledged(done)).map_err(failed)?;
             } else {
-                tickets.push((done, log.submit(engine::encode(&log, actions)?)?));
+                tickets.push((done, log.submit(engine::encode(&log, changes)?)?));
             }
         }
         for (number, ticket) in tickets {
@@ -180,10 +180,10 @@ pub struct Rounds {
     shape: Shape,
     /// The endless sequence of upcoming operations. An operation moves to `submitted` when a child
     /// submits it.
-    operations: Box<dyn Iterator<Item = Actions>>,
+    operations: Box<dyn Iterator<Item = Changes>>,
     /// Operations that a child submitted but that did not survive. The next child submits them
     /// again.
-    submitted: VecDeque<Actions>,
+    submitted: VecDeque<Changes>,
     /// What the log holds.
     held: Model,
     result: ProcessResult,
@@ -243,7 +243,7 @@ impl Rounds {
                     while self.submitted.len() <= at {
                         self.submitted.extend(self.operations.next());
                     }
-                    history.accept(self.submitted.get(at).cloned().unwrap_or_default());
+                    history.accept_changes(self.submitted.get(at).cloned().unwrap_or_default());
                 }
                 ChildMessage::Acknowledged(number) => {
                     history.acknowledge(OpNumber(number.saturating_sub(round.task.from)), now);
@@ -276,9 +276,9 @@ impl Rounds {
 
     /// Counts the entries of a round, while `submitted` still begins with its operations.
     fn count_entries(&mut self, acknowledged: OpNumber, kept: OpNumber) {
-        for (position, actions) in self.submitted.iter().take(acknowledged.0).enumerate() {
-            for (_, action) in actions {
-                let oracle::Action::Append(entries) = action else { continue };
+        for (position, changes) in self.submitted.iter().take(acknowledged.0).enumerate() {
+            for (_, change) in changes {
+                let oracle::Change::Append(entries) = change else { continue };
                 self.entries.acknowledged += entries.len() as u64;
                 if position >= kept.0 {
                     self.entries.lost += entries.len() as u64;

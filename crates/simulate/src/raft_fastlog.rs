@@ -17,7 +17,7 @@ use crate::explore::Trial;
 use crate::latency::DiskTimes;
 use crate::options::Options;
 use crate::oracle::{
-    Action, Actions, FailedCheck, GroupContents, History, Model, OpNumber, Promises, SYNC_INTERVAL,
+    Change, Changes, FailedCheck, GroupContents, History, Model, OpNumber, Promises, SYNC_INTERVAL,
     State, TERM_KEY, VOTE_KEYS, digest_of, judge, raft_fastlog_row,
 };
 use crate::recording::{Point, Record, Recorder, RunConfig};
@@ -49,7 +49,7 @@ pub fn plan(seed: Seed, shape: &Shape) -> Vec<Step> {
 /// A new log. It has one group, because the format cannot hold more.
 pub fn empty_log() -> Model {
     let mut model = Model::default();
-    model.apply(&vec![(GroupId::Unnamed, Action::Create)]);
+    model.apply_changes(&vec![(GroupId::Unnamed, Change::Create)]);
     model
 }
 
@@ -65,7 +65,7 @@ impl Planner<'_> {
         let log = self.model.group(&GroupId::Unnamed).cloned().unwrap_or_default();
         let first = log.entries.first().map_or(0, |entry| entry.index.0);
         let (next, count) = (log.next().0, log.entries.len() as u64);
-        let actions = match self.dice.below(20) {
+        let changes = match self.dice.below(20) {
             0 => return Step::Wait { ms: 3 },
             1 => return Step::Wait { ms: 120 },
             2 => return Step::Wait { ms: 900 },
@@ -75,23 +75,23 @@ impl Planner<'_> {
                 let from = LogIndex(next - 1 - self.dice.below((count - 1).min(4)));
                 let mut log = log;
                 log.entries.retain(|entry| entry.index < from);
-                vec![Action::Truncate(from), Action::Append(self.entries(&log, from))]
+                vec![Change::Truncate(from), Change::Append(self.entries(&log, from))]
             }
             6 if count > 4 => {
-                vec![Action::Forget(LogIndex(first + self.dice.below(count - 2)))]
+                vec![Change::Forget(LogIndex(first + self.dice.below(count - 2)))]
             }
-            _ => vec![Action::Append(self.entries(&log, LogIndex(next)))],
+            _ => vec![Change::Append(self.entries(&log, LogIndex(next)))],
         };
-        let operation = |action| -> Actions { vec![(GroupId::Unnamed, action)] };
-        let operations: Vec<Actions> = actions.into_iter().map(operation).collect();
-        operations.iter().for_each(|operation| self.model.apply(operation));
+        let operation = |change| -> Changes { vec![(GroupId::Unnamed, change)] };
+        let operations: Vec<Changes> = changes.into_iter().map(operation).collect();
+        operations.iter().for_each(|operation| self.model.apply_changes(operation));
         Step::Submit(operations)
     }
 
     /// A new term, and sometimes a vote, which hashicorp/raft stores under two more keys.
-    fn election(&mut self) -> Vec<Action> {
+    fn election(&mut self) -> Vec<Change> {
         self.term += 1;
-        let put = |key: &[u8], value: &[u8]| Action::Put(key.to_vec(), StableValue::bytes(value));
+        let put = |key: &[u8], value: &[u8]| Change::Put(key.to_vec(), StableValue::bytes(value));
         let term = self.term.to_le_bytes();
         let mut keys = vec![put(TERM_KEY, &term)];
         if self.dice.below(2) == 0 {
@@ -150,8 +150,8 @@ fn run_steps<'s>(
         for operation in step.operations() {
             let bounds = current_log().and_then(|log| log.state.bounds);
             let op = recorder.begin_operation(operation);
-            for (_, action) in operation {
-                writer.apply(action, bounds)?;
+            for (_, change) in operation {
+                writer.apply(change, bounds)?;
             }
             recorder.acknowledge(op, None);
             if writer.end_bytes >= writer.rewrite_bytes {
@@ -213,13 +213,13 @@ impl Writer {
 
     /// Writes what one call to raft-fastlog writes. `bounds` are the first and the last index of
     /// the log.
-    pub fn apply(&mut self, action: &Action, bounds: Option<IndexRange>) -> io::Result<()> {
-        match (action, bounds) {
-            (Action::Put(key, value), _) => self.append(&set_record(key, &value.bytes)),
-            (Action::Append(entries), _) => self.append(&entries_record(entries)),
-            (Action::Truncate(first), Some(bounds)) => self.delete_range(*first, bounds.last()),
-            (Action::Forget(through), Some(bounds)) => self.delete_range(bounds.first(), *through),
-            // The plan has no other actions.
+    pub fn apply(&mut self, change: &Change, bounds: Option<IndexRange>) -> io::Result<()> {
+        match (change, bounds) {
+            (Change::Put(key, value), _) => self.append(&set_record(key, &value.bytes)),
+            (Change::Append(entries), _) => self.append(&entries_record(entries)),
+            (Change::Truncate(first), Some(bounds)) => self.delete_range(*first, bounds.last()),
+            (Change::Forget(through), Some(bounds)) => self.delete_range(bounds.first(), *through),
+            // The plan has no other changes.
             _ => Ok(()),
         }
     }

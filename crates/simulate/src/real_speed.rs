@@ -114,6 +114,6 @@ impl SpeedTest {
     }
 }
 
-fn failed(action: &'static str, dir: &Path) -> impl FnOnce(std::io::Error) -> Error {
-    move |error| Error::Io(Arc::new(IoError::new(action, dir.to_owned(), error)))
+fn failed(change: &'static str, dir: &Path) -> impl FnOnce(std::io::Error) -> Error {
+    move |error| Error::Io(Arc::new(IoError::new(change, dir.to_owned(), error)))
 }

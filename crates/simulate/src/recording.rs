@@ -13,7 +13,7 @@ use crate::faults::DeviceFault;
 use crate::latency::DiskTimes;
 use crate::mode::Mode;
 use crate::options::{Engine, Options};
-use crate::oracle::{Actions, FailedCheck, History, OpNumber, Promises};
+use crate::oracle::{Changes, FailedCheck, History, OpNumber, Promises};
 use crate::raft_fastlog;
 use crate::workload::Step;
 use raftlog_fastlog::Options as LogOptions;
@@ -182,10 +182,10 @@ impl Recorder {
     }
 
     /// Records that an operation is about to be submitted, and returns its number.
-    pub fn begin_operation(&self, actions: &Actions) -> OpNumber {
+    pub fn begin_operation(&self, changes: &Changes) -> OpNumber {
         let mut notes = self.notes();
         notes.history.call_begins();
-        notes.history.accept(actions.clone())
+        notes.history.accept_changes(changes.clone())
     }
 
     /// Lets time pass between two calls to the log.

@@ -16,7 +16,7 @@ use crate::faults::{
 };
 use crate::mode::{Flushing, Mode, Order};
 use crate::options::Options;
-use crate::oracle::{Action, GroupContents};
+use crate::oracle::{Change, GroupContents};
 use crate::recording::{RunConfig, record_run};
 use crate::shape::Shape;
 use crate::tally::Tally;
@@ -71,14 +71,14 @@ const MEMORY: Mode = mode(High, Order::MemFirst);
 /// next index.
 fn steps_that_recycle_segments() -> Vec<Step> {
     let id = GroupId::named("again");
-    let submit = |action| Step::Submit(vec![vec![(id.clone(), action)]]);
-    let mut steps = vec![submit(Action::Create)];
+    let submit = |change| Step::Submit(vec![vec![(id.clone(), change)]]);
+    let mut steps = vec![submit(Change::Create)];
     for term in 1..=16 {
         for index in 1..=9 {
             let mut entry = next_entry(&GroupContents::default());
             (entry.index, entry.term) = (LogIndex(index), Term(term));
             entry.payload = Some(SharedBytes::from(vec![0x5a; 700]));
-            steps.push(submit(Action::Append(vec![entry])));
+            steps.push(submit(Change::Append(vec![entry])));
         }
         steps.extend([Step::Purge, Step::Wait { ms: 3 }]);
     }
@@ -86,26 +86,26 @@ fn steps_that_recycle_segments() -> Vec<Step> {
 }
 
 /// A step in which the group `name` does one thing.
-fn step_of(name: &str, action: Action) -> Step {
-    Step::Submit(vec![vec![(GroupId::named(name), action)]])
+fn step_of(name: &str, change: Change) -> Step {
+    Step::Submit(vec![vec![(GroupId::named(name), change)]])
 }
 
 fn append_step(name: &str, index: u64, len: usize) -> Step {
     let entry = Entry::command(LogIndex(index), Term(1), &vec![index as u8; len]);
-    step_of(name, Action::Append(vec![entry]))
+    step_of(name, Change::Append(vec![entry]))
 }
 
 fn compact_step(name: &str, index: u64) -> Step {
-    step_of(name, Action::Compact(LogId { index: LogIndex(index), term: Term(1) }))
+    step_of(name, Change::Compact(LogId { index: LogIndex(index), term: Term(1) }))
 }
 
 fn vote_step(name: &str, term: u64) -> Step {
-    step_of(name, Action::Hard(HardState { term: Some(Term(term)), ..HardState::default() }))
+    step_of(name, Change::Hard(HardState { term: Some(Term(term)), ..HardState::default() }))
 }
 
 /// Creates a busy and a quiet group.
 fn steps_that_create_two_groups() -> impl Iterator<Item = Step> {
-    let create = |name| [step_of(name, Action::Create), vote_step(name, 1)];
+    let create = |name| [step_of(name, Change::Create), vote_step(name, 1)];
     ["busy", "quiet"].into_iter().flat_map(create)
 }
 
@@ -115,7 +115,7 @@ fn steps_with_a_quiet_group() -> Vec<Step> {
     for round in 0..3 {
         steps.extend((1..=3).map(|index| append_step("quiet", 2 * round + index, 60)));
         let value = StableValue::bytes(&[round as u8; 2500]);
-        steps.push(step_of("quiet", Action::Put(vec![round as u8], value)));
+        steps.push(step_of("quiet", Change::Put(vec![round as u8], value)));
         steps.extend((1..=6).map(|index| append_step("busy", 6 * round + index, 7000)));
         steps.extend([compact_step("busy", 6 * round + 6), Step::Purge]);
         steps.extend([compact_step("quiet", round + 1), Step::Wait { ms: 3 }]);
@@ -132,16 +132,16 @@ fn steps_that_leave_gaps() -> Vec<Step> {
     for round in 0..3 {
         let value = StableValue::bytes(&[round as u8; 2000]);
         let busy = |from: u64| (from..from + 3).map(|it| append_step("busy", 6 * round + it, 7000));
-        steps.push(step_of("quiet", Action::Put(vec![9], value.clone())));
+        steps.push(step_of("quiet", Change::Put(vec![9], value.clone())));
         steps.extend([
             append_step("quiet", 2 * round + 1, 3000),
             append_step("quiet", 2 * round + 2, 10),
         ]);
         steps.extend(busy(1));
-        steps.push(step_of("quiet", Action::Delete(vec![9])));
+        steps.push(step_of("quiet", Change::Delete(vec![9])));
         steps.extend([
             append_step("quiet", 2 * round + 2, 20),
-            step_of("quiet", Action::Put(vec![round as u8], value)),
+            step_of("quiet", Change::Put(vec![round as u8], value)),
         ]);
         steps.extend(busy(4));
         steps.extend([compact_step("busy", 6 * round + 6), Step::Purge, Step::Wait { ms: 3 }]);

@@ -12,7 +12,7 @@ use crate::engine::QUEUE_ENTRIES;
 use crate::mode::{Flushing, Mode};
 use crate::options::{Engine, Options};
 use crate::oracle::{
-    AckStage, Action, FailedCheck, History, Loss, MayLose, ModePromise, promise_of,
+    AckStage, Change, FailedCheck, History, Loss, MayLose, ModePromise, promise_of,
     raft_fastlog_row,
 };
 use crate::outcome::{
@@ -201,8 +201,10 @@ pub fn workload_of(history: &History, shape: &Shape) -> WorkloadShape {
     let ops = history.accepted().0;
     let mut workload = WorkloadShape { groups: shape.groups.len() as u64, ..Default::default() };
     workload.ops = ops as u64;
-    for (_, action) in (0..ops).filter_map(|at| history.op(at)).flat_map(|(actions, _)| actions) {
-        if let Action::Append(entries) = action {
+    for (_, change) in
+        (0..ops).filter_map(|at| history.operation(at)).flat_map(|(changes, _)| changes)
+    {
+        if let Change::Append(entries) = change {
             workload.entries += entries.len() as u64;
             let sizes = entries.iter().map(|entry| entry.payload_bytes().len() as u64);
             workload.bytes += sizes.sum::<u64>();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::engine;
 use crate::latency::{DiskModel, DiskTimes};
 use crate::mode::Mode;
-use crate::oracle::Action;
+use crate::oracle::Change;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Error, Options};
 use raftlog_model::{Entry, GroupId, LogIndex, Term};
@@ -70,9 +70,9 @@ pub fn pace(mode: &Mode, times: DiskTimes) -> Result<Pace, Error> {
             clock.advance(CPU_TIME_PER_OPERATION);
             pace.entries += 1;
             let entry = Entry::command(LogIndex(pace.entries), Term(1), &[0xee; 40]);
-            let actions = vec![(id.clone(), Action::Append(vec![entry]))];
+            let changes = vec![(id.clone(), Change::Append(vec![entry]))];
             let submitted = clock.monotonic();
-            let ticket = log.submit(engine::encode(&log, &actions)?)?;
+            let ticket = log.submit(engine::encode(&log, &changes)?)?;
             if ticket.ack() == Ack::Accepted {
                 pace.waits.push(clock.monotonic().saturating_sub(submitted));
             } else {

@@ -10,7 +10,7 @@ use crate::check::Check;
 use crate::engine::{self, RecoveredLog, judge, recover, recover_on, with_consequences};
 use crate::explore::{Trial, complete_image};
 use crate::jobs::{JobMoment, record_moments};
-use crate::oracle::{Action, Actions, FailedCheck, History, OpNumber, Promises};
+use crate::oracle::{Change, Changes, FailedCheck, History, OpNumber, Promises};
 use crate::recording::{Point, Record};
 use crate::tally::Tally;
 use crate::workload::next_entry;
@@ -237,7 +237,7 @@ pub fn second_crash_sampling(seed: Seed, number: usize) -> ImageSampling {
 
 /// The operations to write to a recovered log, and the digest that the log must have afterwards.
 pub struct Continuation {
-    pub operations: Vec<Actions>,
+    pub operations: Vec<Changes>,
     pub digest: u128,
 }
 
@@ -256,12 +256,12 @@ impl Continuation {
         let mut model = history.model_after(kept);
         let mut operations = Vec::new();
         if model.groups().len() == 0 {
-            operations.push(vec![(GroupId::named("new"), Action::Create)]);
-            model.apply(&operations[0]);
+            operations.push(vec![(GroupId::named("new"), Change::Create)]);
+            model.apply_changes(&operations[0]);
         }
-        let append = |(id, held)| vec![(id, Action::Append(vec![next_entry(&held)]))];
-        let appends: Vec<Actions> = model.state().into_iter().map(append).collect();
-        appends.iter().for_each(|actions| model.apply(actions));
+        let append = |(id, held)| vec![(id, Change::Append(vec![next_entry(&held)]))];
+        let appends: Vec<Changes> = model.state().into_iter().map(append).collect();
+        appends.iter().for_each(|changes| model.apply_changes(changes));
         operations.extend(appends);
         Continuation { operations, digest: model.digest() }
     }
@@ -272,29 +272,29 @@ impl Continuation {
     /// the file, right after the new ones, and must not come back.
     fn replacing(history: &History, kept: OpNumber) -> Option<Continuation> {
         let mut model = history.model_after(kept);
-        let (actions, _) = history.op(kept.0)?;
-        let [(id, Action::Append(entries))] = actions.as_slice() else { return None };
+        let (changes, _) = history.operation(kept.0)?;
+        let [(id, Change::Append(entries))] = changes.as_slice() else { return None };
         let inverted =
             |payload: &SharedBytes| -> Vec<u8> { payload.iter().map(|byte| !byte).collect() };
         let other = |entry: &Entry| Entry {
             payload: entry.payload.as_ref().map(|payload| inverted(payload).into()),
             ..entry.clone()
         };
-        let actions = vec![(id.clone(), Action::Append(entries.iter().map(other).collect()))];
-        if !model.admits(&actions) {
+        let changes = vec![(id.clone(), Change::Append(entries.iter().map(other).collect()))];
+        if !model.admits_changes(&changes) {
             return None;
         }
-        model.apply(&actions);
-        Some(Continuation { operations: vec![actions], digest: model.digest() })
+        model.apply_changes(&changes);
+        Some(Continuation { operations: vec![changes], digest: model.digest() })
     }
 
     /// Writes the operations, makes them durable, and returns the disk. Fails check S14 (a
     /// recovered log must be writable) if the log refuses the writes.
     pub fn run(&self, recovered: RecoveredLog) -> Result<Disk, FailedCheck> {
         let RecoveredLog { log, fs, .. } = recovered;
-        let write = |actions: &Actions| match actions.as_slice() {
-            [(id, Action::Create)] => log.create_group(id).map(drop),
-            _ => log.write(engine::encode(&log, actions)?),
+        let write = |changes: &Changes| match changes.as_slice() {
+            [(id, Change::Create)] => log.create_group(id).map(drop),
+            _ => log.write(engine::encode(&log, changes)?),
         };
         let written = self.operations.iter().try_for_each(write).and_then(|()| log.sync());
         written.map(|_| fs.disk()).map_err(|error| {

@@ -4,7 +4,7 @@
 //! Every step leaves a log that passes `raftlog verify`, so any finding after a crash was caused by
 //! the crash. A [`Shape`] holds the parameters of the workload.
 
-use crate::oracle::{Action, Actions, GroupContents, Model};
+use crate::oracle::{Change, Changes, GroupContents, Model};
 use crate::shape::Shape;
 use raftlog_model::{
     AppendInstant, AppendTime, Candidate, Entry, EntryKind, GroupId, HardState, LogId, LogIndex,
@@ -16,10 +16,10 @@ use raftlog_vfs::sim::{Dice, Seed};
 #[derive(Clone, Debug)]
 pub enum Step {
     /// Operations that are all submitted before the caller waits for any of them.
-    Submit(Vec<Actions>),
+    Submit(Vec<Changes>),
     /// One operation in which a Raft library stores a HardState, and possibly a snapshot marker and
     /// entries. etcd calls this a Ready. The caller waits until the operation is durable.
-    Ready(Actions),
+    Ready(Changes),
     /// Removes segments that are no longer needed.
     Purge,
     /// Makes everything durable.
@@ -36,7 +36,7 @@ pub enum Step {
 
 impl Step {
     /// The operations that the step submits.
-    pub fn operations(&self) -> &[Actions] {
+    pub fn operations(&self) -> &[Changes] {
         match self {
             Step::Submit(operations) => operations,
             Step::Ready(operation) => std::slice::from_ref(operation),
@@ -88,8 +88,8 @@ fn truncate_payloads(step: &mut Step, payload_max: usize) {
         Step::Ready(operation) => std::slice::from_mut(operation),
         _ => return,
     };
-    for (_, action) in operations.iter_mut().flatten() {
-        let Action::Append(entries) = action else { continue };
+    for (_, change) in operations.iter_mut().flatten() {
+        let Change::Append(entries) = change else { continue };
         for entry in entries {
             let payload = entry.payload.as_deref();
             if let Some(short) = payload.and_then(|payload| payload.get(..payload_max)) {
@@ -104,10 +104,10 @@ pub fn without_invalid_operations(
     mut log: Model,
     steps: impl IntoIterator<Item = Step>,
 ) -> Vec<Step> {
-    let mut fits = |actions: &Actions| {
-        let fits = !actions.is_empty() && log.admits(actions);
+    let mut fits = |changes: &Changes| {
+        let fits = !changes.is_empty() && log.admits_changes(changes);
         if fits {
-            log.apply(actions);
+            log.apply_changes(changes);
         }
         fits
     };
@@ -118,7 +118,7 @@ pub fn without_invalid_operations(
                 operations.retain(&mut fits);
                 (!operations.is_empty()).then_some(Step::Submit(operations))
             }
-            Step::Ready(actions) => fits(&actions).then_some(Step::Ready(actions)),
+            Step::Ready(changes) => fits(&changes).then_some(Step::Ready(changes)),
             other => Some(other),
         })
         .collect()
@@ -157,9 +157,9 @@ struct Planner {
 
 impl Planner {
     fn create(&mut self, group: &GroupId) -> Step {
-        let actions = vec![(group.clone(), Action::Create)];
-        self.model.apply(&actions);
-        Step::Submit(vec![actions])
+        let changes = vec![(group.clone(), Change::Create)];
+        self.model.apply_changes(&changes);
+        Step::Submit(vec![changes])
     }
 
     fn step(&mut self) -> Step {
@@ -184,9 +184,9 @@ impl Planner {
     }
 
     /// One operation, sometimes on several groups.
-    fn operation(&mut self) -> Actions {
+    fn operation(&mut self) -> Changes {
         let count = if self.dice.below(4) == 0 { 2 + self.dice.index(3) } else { 1 };
-        let mut actions = Actions::new();
+        let mut changes = Changes::new();
         for _ in 0..count {
             let at = self.dice.index(self.model.groups().len());
             let Some(id) = self.model.groups().nth(at).cloned() else { break };
@@ -196,11 +196,11 @@ impl Planner {
             } else {
                 self.change(&id)
             };
-            let planned: Actions = planned.into_iter().map(|action| (id.clone(), action)).collect();
-            self.model.apply(&planned);
-            actions.extend(planned);
+            let planned: Changes = planned.into_iter().map(|change| (id.clone(), change)).collect();
+            self.model.apply_changes(&planned);
+            changes.extend(planned);
         }
-        actions
+        changes
     }
 
     /// A random group that behaves like a Raft node; `None` if no such group exists yet.
@@ -216,31 +216,31 @@ impl Planner {
 
     /// Acts like a leader between two [`Step::Ready`]s: appends entries, or compacts committed
     /// ones.
-    fn proposal(&mut self, id: &GroupId) -> Vec<Action> {
+    fn proposal(&mut self, id: &GroupId) -> Vec<Change> {
         let group = self.contents_of(id);
         let Some(term) = group.state.hard.term else {
             let term = Some(Term(self.shape.first_term));
-            return vec![Action::Hard(HardState { term, ..HardState::default() })];
+            return vec![Change::Hard(HardState { term, ..HardState::default() })];
         };
         let commit = group.state.hard.commit.unwrap_or_default();
         match (self.dice.below(4), group.id_at(commit)) {
             (0, Some(committed)) => self.compaction(&group, committed),
-            _ => vec![Action::Append(self.entries(group.next(), term))],
+            _ => vec![Change::Append(self.entries(group.next(), term))],
         }
     }
 
     /// Removes the entries up to and including `through`. If the recorded snapshot does not cover
     /// them, a newer snapshot is recorded first.
-    fn compaction(&mut self, group: &GroupContents, through: LogId) -> Vec<Action> {
+    fn compaction(&mut self, group: &GroupContents, through: LogId) -> Vec<Change> {
         let known = group.state.snapshot.as_ref();
         let is_behind = known.is_some_and(|snapshot| snapshot.index < through.index);
-        let note = is_behind.then(|| Action::Note(self.snapshot(through.index, through.term)));
-        note.into_iter().chain([Action::Compact(through)]).collect()
+        let note = is_behind.then(|| Change::Note(self.snapshot(through.index, through.term)));
+        note.into_iter().chain([Change::Compact(through)]).collect()
     }
 
     /// The operation of a [`Step::Ready`]. Its parts are in the order in which Raft libraries store
     /// them: snapshot marker, entries, HardState.
-    fn ready(&mut self, id: &GroupId) -> Actions {
+    fn ready(&mut self, id: &GroupId) -> Changes {
         let group = self.contents_of(id);
         let mut hard = group.state.hard.clone();
         let mut next = group.next();
@@ -248,11 +248,11 @@ impl Planner {
         let term = hard.term.max(last_term).unwrap_or(Term(self.shape.first_term));
         let elected = self.dice.below(3) == 0;
         let term = if elected { Term(term.0 + 1) } else { term };
-        let mut actions = Actions::new();
-        let mut put = |action: Action| actions.push((id.clone(), action));
+        let mut changes = Changes::new();
+        let mut put = |change: Change| changes.push((id.clone(), change));
         if self.dice.below(8) == 0 {
             let index = LogIndex(next.0 + self.dice.below(3));
-            put(Action::Marker(self.snapshot(index, term)));
+            put(Change::Marker(self.snapshot(index, term)));
             next = LogIndex(index.0 + 1);
             hard.commit = Some(index);
         } else if elected && self.dice.below(2) == 0 {
@@ -266,7 +266,7 @@ impl Planner {
         if self.dice.below(5) != 0 {
             let entries = self.entries(next, term);
             next = LogIndex(next.0 + entries.len() as u64);
-            put(Action::Append(entries));
+            put(Change::Append(entries));
         }
         let commit = hard.commit.unwrap_or_default().0;
         let last = next.0 - 1;
@@ -276,13 +276,13 @@ impl Planner {
             let candidate = Candidate::Bytes(SharedBytes::from(&b"10.0.0.7:8300"[..]));
             hard.vote = Some(Vote { term: Some(term), candidate: Some(candidate) });
         }
-        put(Action::Hard(hard));
-        self.model.apply(&actions);
-        actions
+        put(Change::Hard(hard));
+        self.model.apply_changes(&changes);
+        changes
     }
 
     /// A random change of any kind that a log allows.
-    fn change(&mut self, id: &GroupId) -> Vec<Action> {
+    fn change(&mut self, id: &GroupId) -> Vec<Change> {
         let group = self.contents_of(id);
         let next = group.next();
         let Some(term) = group.state.hard.term else { return vec![self.next_hard_state(&group)] };
@@ -297,22 +297,22 @@ impl Planner {
         let committed = group.state.hard.commit.max(snapshot).unwrap_or_default();
         let uncommitted = random_entry_from(first.max(committed.0 + 1));
         vec![match (self.dice.below(20), at, uncommitted) {
-            (0 | 1, _, Some(entry)) => Action::Truncate(entry.index),
-            (2 | 3, _, Some(entry)) => Action::Append(self.entries(entry.index, term)),
+            (0 | 1, _, Some(entry)) => Change::Truncate(entry.index),
+            (2 | 3, _, Some(entry)) => Change::Append(self.entries(entry.index, term)),
             (4..=7, Some(at), _) => return self.compaction(&group, at),
             (8, ..) => {
                 let index = LogIndex(next.0 + self.dice.below(3));
-                Action::Marker(self.snapshot(index, term))
+                Change::Marker(self.snapshot(index, term))
             }
-            (9, Some(at), _) => Action::Marker(self.snapshot(at.index, at.term)),
-            (10, Some(at), _) => Action::Note(self.snapshot(at.index, at.term)),
+            (9, Some(at), _) => Change::Marker(self.snapshot(at.index, at.term)),
+            (10, Some(at), _) => Change::Note(self.snapshot(at.index, at.term)),
             (11 | 12, ..) => self.next_hard_state(&group),
             (13, ..) => {
                 let number = self.dice.next_u64().to_be_bytes();
-                Action::Put(self.key(), StableValue::bytes(&number))
+                Change::Put(self.key(), StableValue::bytes(&number))
             }
-            (14, ..) => Action::Delete(self.key()),
-            _ => Action::Append(self.entries(next, term)),
+            (14, ..) => Change::Delete(self.key()),
+            _ => Change::Append(self.entries(next, term)),
         }]
     }
 
@@ -368,13 +368,13 @@ impl Planner {
     }
 
     /// A new term, perhaps a vote, and a commit index that is not lower than before.
-    fn next_hard_state(&mut self, group: &GroupContents) -> Action {
+    fn next_hard_state(&mut self, group: &GroupContents) -> Change {
         self.term = self.term.max(group.state.hard.term.unwrap_or_default().0) + 1;
         let term = Some(Term(self.term));
         let vote = Vote { term, candidate: None };
         let commit = group.state.hard.commit.unwrap_or_default().0;
         let further = self.dice.below(group.next().0.saturating_sub(commit).max(1));
-        Action::Hard(HardState {
+        Change::Hard(HardState {
             term,
             vote: (self.dice.below(2) == 0).then_some(vote),
             commit: Some(LogIndex(commit + further)),
@@ -406,8 +406,8 @@ mod tests {
         let payloads = |shape: &Shape| {
             let mut sizes = Vec::new();
             for step in plan(Seed(7), shape) {
-                for (_, action) in step.operations().iter().flatten() {
-                    let Action::Append(entries) = action else { continue };
+                for (_, change) in step.operations().iter().flatten() {
+                    let Change::Append(entries) = change else { continue };
                     sizes.extend(entries.iter().map(|entry| entry.payload_bytes().len()));
                 }
             }
@@ -432,13 +432,13 @@ mod tests {
         for seed in 0..40 {
             let mut model = Model::default();
             for step in plan(Seed(seed), shape) {
-                if let Step::Ready(actions) = &step {
+                if let Step::Ready(changes) = &step {
                     readys += 1;
-                    let marked = |(_, action): &_| matches!(action, Action::Marker(_));
-                    markers += usize::from(actions.iter().any(marked));
+                    let marked = |(_, change): &_| matches!(change, Change::Marker(_));
+                    markers += usize::from(changes.iter().any(marked));
                 }
-                for actions in step.operations() {
-                    model.apply(actions);
+                for changes in step.operations() {
+                    model.apply_changes(changes);
                     for id in shape.groups.iter().filter(|id| shape.is_driven_like_raft_node(id)) {
                         let Some(group) = model.group(id) else { continue };
                         let hard = &group.state.hard;

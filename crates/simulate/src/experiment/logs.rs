@@ -7,7 +7,7 @@ use super::{Error, Experiment, Load};
 use crate::engine;
 use crate::mode::Mode;
 use crate::options::Engine;
-use crate::oracle::{Action, SYNC_INTERVAL, TERM_KEY, VOTE_KEYS};
+use crate::oracle::{Change, SYNC_INTERVAL, TERM_KEY, VOTE_KEYS};
 use crate::raft_fastlog::{self, Writer};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::{Batch, FastLog, OpNo, Options, SEGMENT_BYTES};
@@ -136,7 +136,7 @@ impl Log for RaftFastlog {
             keys.extend([(vote_term, term.as_slice()), (vote_for, CANDIDATE)]);
         }
         for (key, value) in keys {
-            self.writer.apply(&Action::Put(key.to_vec(), StableValue::bytes(value)), None)?;
+            self.writer.apply(&Change::Put(key.to_vec(), StableValue::bytes(value)), None)?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::engine::{self, read_file};
 use crate::faults::FaultKind;
-use crate::oracle::Action;
+use crate::oracle::Change;
 use crate::recording::Record;
 use crate::workload::Step;
 use raftlog_fastlog::format::{LogUid, SegmentNo, Sequence, SyncSlot};
@@ -129,11 +129,11 @@ fn sync_slots() -> impl Iterator<Item = Vec<u8>> {
 /// The steps of a run in which each entry holds one of the [`sync_slots`].
 pub fn steps_with_sync_slot_payloads() -> Vec<Step> {
     let id = GroupId::named("copies");
-    let submit = |action| Step::Submit(vec![vec![(id.clone(), action)]]);
-    let mut steps = vec![submit(Action::Create)];
+    let submit = |change| Step::Submit(vec![vec![(id.clone(), change)]]);
+    let mut steps = vec![submit(Change::Create)];
     for (index, block) in (1..).zip(sync_slots()) {
         let entry = Entry::command(LogIndex(index), Term(1), &block);
-        steps.push(submit(Action::Append(vec![entry])));
+        steps.push(submit(Change::Append(vec![entry])));
     }
     steps
 }

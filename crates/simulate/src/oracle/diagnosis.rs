@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use crate::check::Check;
 use crate::oracle::history::{History, OpNumber, Promises};
-use crate::oracle::model::{Action, GroupContents, State};
+use crate::oracle::model::{Change, GroupContents, State};
 use raftlog_model::{Entry, GroupId, LogIndex, Order, Term};
 
 /// A check that failed.
@@ -118,9 +118,9 @@ fn add_missing_operations(
     failed_checks: &mut Vec<FailedCheck>,
 ) {
     let first_lost_entry = (kept.0..promises.accepted.0).find_map(|position| {
-        let (actions, _) = history.op(position)?;
-        actions.iter().find_map(|(group, action)| match action {
-            Action::Append(entries) => entries.first().map(|entry| (group.clone(), entry.id())),
+        let (changes, _) = history.operation(position)?;
+        changes.iter().find_map(|(group, change)| match change {
+            Change::Append(entries) => entries.first().map(|entry| (group.clone(), entry.id())),
             _ => None,
         })
     });
@@ -166,9 +166,9 @@ fn inconsistent_groups(
     };
     // Whether one operation between the two states changed both groups.
     let is_in_one_batch = (early..late).any(|position| {
-        history.op(position).is_some_and(|(actions, _)| {
-            let changes = |group: &GroupId| actions.iter().any(|(id, _)| id == group);
-            changes(early_group) && changes(late_group)
+        history.operation(position).is_some_and(|(changes, _)| {
+            let touches = |group: &GroupId| changes.iter().any(|(id, _)| id == group);
+            touches(early_group) && touches(late_group)
         })
     });
     let (check, what) = if is_in_one_batch {
@@ -271,9 +271,9 @@ impl GroupHistory<'_> {
         newest = newest.max(self.first_count_with_state(found));
         let ghost = lifetimes.iter().find(|(_, lifetime)| *lifetime.end() < newest);
         let Some((entry, lifetime)) = ghost else { return };
-        let (check, by) = match self.removing_action(*lifetime.end(), entry) {
-            Some(Action::Compact(_) | Action::Forget(_)) => (Check::S07, "a compaction"),
-            Some(Action::Marker(_)) => (Check::S10, "a snapshot marker"),
+        let (check, by) = match self.removing_change(*lifetime.end(), entry) {
+            Some(Change::Compact(_) | Change::Forget(_)) => (Check::S07, "a compaction"),
+            Some(Change::Marker(_)) => (Check::S10, "a snapshot marker"),
             _ => (Check::S06, "a truncation or a conflict"),
         };
         let message = format!("entry {} has reappeared although {by} removed it", entry.index);
@@ -290,11 +290,11 @@ impl GroupHistory<'_> {
         self.past.iter().position(|held| held.is_some_and(is_same)).unwrap_or_default()
     }
 
-    /// The action that removed `entry`. `last` is the end of the entry's [`Self::lifetime`].
-    fn removing_action(&self, last: usize, entry: &Entry) -> Option<&Action> {
-        let (actions, _) = self.history.op(last)?;
-        let of_group = actions.iter().filter(|(id, _)| id == self.id);
-        of_group.map(|(_, action)| action).find(|action| action.removes(entry.index))
+    /// The change that removed `entry`. `last` is the end of the entry's [`Self::lifetime`].
+    fn removing_change(&self, last: usize, entry: &Entry) -> Option<&Change> {
+        let (changes, _) = self.history.operation(last)?;
+        let of_group = changes.iter().filter(|(id, _)| id == self.id);
+        of_group.map(|(_, change)| change).find(|change| change.removes(entry.index))
     }
 
     /// Compares everything except the entries with what was promised.

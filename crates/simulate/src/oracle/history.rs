@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use crate::oracle::model::{Action, Actions, Model, State};
+use crate::compat::{Actions, changes_of};
+use crate::oracle::model::{Change, Changes, Model, State};
 use crate::oracle::promise::{AckStage, MayLose, ModePromise, RETRY_AFTER};
 use raftlog_model::{GroupId, LogIndex};
 
@@ -22,6 +23,8 @@ pub const VOTE_KEYS: [&[u8]; 2] = [b"LastVoteTerm", b"LastVoteCand"];
 /// An operation as its caller saw it.
 #[derive(Clone, Debug)]
 struct Op {
+    changes: Changes,
+    /// The same changes, if they were given to the released [`History::accept`]. Otherwise empty.
     actions: Actions,
     changes_vote: bool,
     changes_term: bool,
@@ -32,8 +35,8 @@ struct Op {
 impl Op {
     /// How many entries the operation appends.
     fn entry_count(&self) -> usize {
-        let appended = self.actions.iter().map(|(_, action)| match action {
-            Action::Append(entries) => entries.len(),
+        let appended = self.changes.iter().map(|(_, change)| match change {
+            Change::Append(entries) => entries.len(),
             _ => 0,
         });
         appended.sum()
@@ -43,8 +46,8 @@ impl Op {
     /// covers every stable key, because any key may hold a term or a vote.
     fn counts_as_vote(&self) -> bool {
         let changes_key =
-            |(_, action): &(_, Action)| matches!(action, Action::Put(..) | Action::Delete(_));
-        self.changes_vote || self.changes_term || self.actions.iter().any(changes_key)
+            |(_, change): &(_, Change)| matches!(change, Change::Put(..) | Change::Delete(_));
+        self.changes_vote || self.changes_term || self.changes.iter().any(changes_key)
     }
 }
 
@@ -164,27 +167,43 @@ impl History {
     }
 
     /// Adds an operation, and returns its number.
-    pub fn accept(&mut self, actions: Actions) -> OpNumber {
+    pub(crate) fn accept_changes(&mut self, changes: Changes) -> OpNumber {
         let (mut changes_vote, mut changes_term) = (false, false);
-        for (id, action) in &actions {
-            match action {
-                Action::Hard(hard) => {
+        for (id, change) in &changes {
+            match change {
+                Change::Hard(hard) => {
                     let before = self.model.group(id).map(|held| &held.state.hard);
                     changes_term |= before.and_then(|before| before.term) != hard.term;
                     changes_vote |=
                         before.and_then(|before| before.vote.as_ref()) != hard.vote.as_ref();
                 }
-                Action::Put(key, _) | Action::Delete(key) => {
+                Change::Put(key, _) | Change::Delete(key) => {
                     changes_term |= key == TERM_KEY;
                     changes_vote |= VOTE_KEYS.contains(&key.as_slice());
                 }
                 _ => {}
             }
         }
-        self.model.apply(&actions);
+        self.model.apply_changes(&changes);
         self.digests.push(self.model.digest());
-        self.ops.push(Op { actions, changes_vote, changes_term, acknowledged: None });
+        let actions = Actions::new();
+        self.ops.push(Op { changes, actions, changes_vote, changes_term, acknowledged: None });
         self.accepted()
+    }
+
+    /// Adds an operation of the released type, and returns its number.
+    pub fn accept(&mut self, actions: Actions) -> OpNumber {
+        let number = self.accept_changes(changes_of(&actions));
+        if let Some(op) = self.ops.last_mut() {
+            op.actions = actions;
+        }
+        number
+    }
+
+    /// The operation that [`History::accept`] added at the zero-based `position`, and when it was
+    /// acknowledged.
+    pub fn op(&self, position: usize) -> Option<(&Actions, Option<Duration>)> {
+        self.ops.get(position).map(|op| (&op.actions, op.acknowledged))
     }
 
     /// Removes the last operation, because the log refused it.
@@ -366,13 +385,13 @@ impl History {
     /// Like [`History::state_after`], but more operations can be applied to the result.
     pub fn model_after(&self, op: OpNumber) -> Model {
         let mut model = self.initial.clone();
-        self.ops.iter().take(op.0).for_each(|op| model.apply(&op.actions));
+        self.ops.iter().take(op.0).for_each(|op| model.apply_changes(&op.changes));
         model
     }
 
     /// The operation at the zero-based `position`, and when it was acknowledged.
-    pub fn op(&self, position: usize) -> Option<(&Actions, Option<Duration>)> {
-        self.ops.get(position).map(|op| (&op.actions, op.acknowledged))
+    pub(crate) fn operation(&self, position: usize) -> Option<(&Changes, Option<Duration>)> {
+        self.ops.get(position).map(|op| (&op.changes, op.acknowledged))
     }
 
     /// What the log holds after each number of operations from `min` to `max`.
@@ -381,7 +400,7 @@ impl History {
         let mut states = vec![(min, model.state())];
         let later = self.ops.iter().enumerate().skip(min.0);
         for (position, op) in later.take(max.0.saturating_sub(min.0)) {
-            model.apply(&op.actions);
+            model.apply_changes(&op.changes);
             states.push((OpNumber(position + 1), model.state()));
         }
         states
@@ -395,10 +414,10 @@ impl History {
     ) -> BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> {
         let mut writers: BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> = BTreeMap::new();
         for (position, op) in self.ops.iter().enumerate().take(ops.0) {
-            for (id, action) in &op.actions {
+            for (id, change) in &op.changes {
                 let group = writers.entry(id).or_default();
-                group.retain(|index, _| !action.removes(*index));
-                if let Action::Append(entries) = action {
+                group.retain(|index, _| !change.removes(*index));
+                if let Change::Append(entries) = change {
                     group.extend(entries.iter().map(|entry| (entry.index, position)));
                 }
             }
@@ -460,18 +479,18 @@ impl History {
     pub fn intact_prefix(&self, promises: &Promises, found: &State) -> OpNumber {
         let expected = self.state_after(promises.acknowledged);
         let writers = self.appending_op_positions(promises.acknowledged);
-        // An action is missing if its effect is visible in `expected`, but not in `found`.
-        let is_missing = |position: usize, (id, action): &(GroupId, Action)| {
+        // A change is missing if its effect is visible in `expected`, but not in `found`.
+        let is_missing = |position: usize, (id, change): &(GroupId, Change)| {
             let (Some(found), Some(expected)) = (found.get(id), expected.get(id)) else {
                 return true;
             };
             let (found_state, expected_state) = (&found.state, &expected.state);
-            match action {
-                Action::Append(entries) => entries.iter().any(|entry| {
+            match change {
+                Change::Append(entries) => entries.iter().any(|entry| {
                     writers[id].get(&entry.index) == Some(&position) && !found.holds(entry)
                 }),
-                Action::Hard(hard) => expected_state.hard == *hard && found_state.hard != *hard,
-                Action::Put(key, value) => {
+                Change::Hard(hard) => expected_state.hard == *hard && found_state.hard != *hard,
+                Change::Put(key, value) => {
                     expected_state.stable.get(key) == Some(value)
                         && found_state.stable.get(key) != Some(value)
                 }
@@ -480,7 +499,7 @@ impl History {
         };
         let mut ops = self.ops.iter().take(promises.acknowledged.0).enumerate();
         let first_missing = ops.position(|(position, op)| {
-            op.actions.iter().any(|action| is_missing(position, action))
+            op.changes.iter().any(|change| is_missing(position, change))
         });
         first_missing.map_or(promises.acknowledged, OpNumber)
     }
@@ -507,14 +526,14 @@ mod tests {
             let mode = Mode { durability: Durability::Low, ..Mode::default() };
             let mut log =
                 TestLog { history: History::new(promise_of(&mode, 8)), id: GroupId::named("g") };
-            log.add_acknowledged(vec![Action::Create]);
+            log.add_acknowledged(vec![Change::Create]);
             log
         }
 
         /// Adds one operation that is acknowledged at once.
-        fn add_acknowledged(&mut self, actions: Vec<Action>) {
-            let actions = actions.into_iter().map(|action| (self.id.clone(), action)).collect();
-            let op = self.history.accept(actions);
+        fn add_acknowledged(&mut self, changes: Vec<Change>) {
+            let changes = changes.into_iter().map(|change| (self.id.clone(), change)).collect();
+            let op = self.history.accept_changes(changes);
             self.history.acknowledge(op, Duration::from_millis(1));
         }
 
@@ -527,7 +546,7 @@ mod tests {
                     entry
                 })
                 .collect();
-            self.add_acknowledged(vec![Action::Append(entries)]);
+            self.add_acknowledged(vec![Change::Append(entries)]);
         }
 
         /// What must survive a power cut now.
@@ -547,14 +566,14 @@ mod tests {
         log.append(5);
         log.append(3);
         assert_eq!(log.loss(1).entries, 8);
-        log.add_acknowledged(vec![Action::Compact(LogId { index: LogIndex(4), term: Term(1) })]);
+        log.add_acknowledged(vec![Change::Compact(LogId { index: LogIndex(4), term: Term(1) })]);
         assert_eq!((log.loss(1).entries, log.loss(2).entries), (4, 3));
-        log.add_acknowledged(vec![Action::Truncate(LogIndex(7))]);
+        log.add_acknowledged(vec![Change::Truncate(LogIndex(7))]);
         assert_eq!((log.loss(1).entries, log.loss(2).entries), (2, 1));
         // If the log refuses the truncation, nothing was removed.
         log.history.take_back();
         assert_eq!(log.loss(1).entries, 4);
-        log.add_acknowledged(vec![Action::Compact(LogId { index: LogIndex(8), term: Term(1) })]);
+        log.add_acknowledged(vec![Change::Compact(LogId { index: LogIndex(8), term: Term(1) })]);
         assert_eq!(log.loss(1).entries, 0);
         let promises = log.promises();
         assert_eq!(log.history.groups_hit(OpNumber(1), &promises).count(), 0);
@@ -567,9 +586,9 @@ mod tests {
         log.append(1);
         let mut failed = log.history.model().clone();
         let entry = next_entry(failed.group(&log.id).expect("there"));
-        let actions = vec![(log.id.clone(), Action::Append(vec![entry]))];
-        failed.apply(&actions);
-        log.history.accept(actions);
+        let changes = vec![(log.id.clone(), Change::Append(vec![entry]))];
+        failed.apply_changes(&changes);
+        log.history.accept_changes(changes);
         assert_eq!(log.history.take_back_unanswered_after(OpNumber(0)), 1);
         log.append(2);
         // The log held two successful operations and the failed one. Once a third successful
@@ -588,18 +607,18 @@ mod tests {
         let mut log = TestLog::new();
         let entry = next_entry(&GroupContents::default());
         let more = Entry { index: LogIndex(2), ..entry.clone() };
-        let appended = Action::Append(vec![entry.clone(), more.clone()]);
+        let appended = Change::Append(vec![entry.clone(), more.clone()]);
         log.add_acknowledged(vec![
             appended,
-            Action::Truncate(LogIndex(2)),
-            Action::Append(vec![more]),
+            Change::Truncate(LogIndex(2)),
+            Change::Append(vec![more]),
         ]);
         assert_eq!(log.loss(1).entries, 2);
     }
 
     #[test]
     fn other_stable_keys_do_not_count_as_lost_terms_or_votes() {
-        let put = |key: &[u8]| Action::Put(key.to_vec(), StableValue::bytes(b"7"));
+        let put = |key: &[u8]| Change::Put(key.to_vec(), StableValue::bytes(b"7"));
         let mut log = TestLog::new();
         log.add_acknowledged(vec![put(b"k2")]);
         assert_eq!((log.loss(1).votes, log.loss(1).terms), (0, 0));
@@ -609,7 +628,7 @@ mod tests {
         assert_eq!((log.loss(3).votes, log.loss(3).terms), (1, 0));
         let vote = Vote { term: Some(Term(3)), candidate: None };
         let hard = HardState { term: Some(Term(3)), vote: Some(vote), commit: None };
-        log.add_acknowledged(vec![Action::Hard(hard)]);
+        log.add_acknowledged(vec![Change::Hard(hard)]);
         assert_eq!((log.loss(4).votes, log.loss(4).terms), (1, 1));
     }
 

@@ -10,12 +10,13 @@ mod history;
 mod model;
 mod promise;
 
+pub use crate::compat::{Action, Actions};
 pub(crate) use diagnosis::judge;
 pub use diagnosis::{FailedCheck, diagnose};
 pub(crate) use history::Loss;
 pub use history::{History, OpNumber, Promises, TERM_KEY, VOTE_KEYS};
-pub(crate) use model::digest_of;
-pub use model::{Action, Actions, GroupContents, Model, State};
+pub(crate) use model::{Change, Changes, digest_of};
+pub use model::{GroupContents, Model, State};
 #[doc(hidden)]
 pub use model::{GroupTag, entry_mark, state_mark};
 pub use promise::{

@@ -24,7 +24,7 @@ pub type State = BTreeMap<GroupId, GroupContents>;
 
 /// A change to one group.
 #[derive(Clone, Debug)]
-pub enum Action {
+pub enum Change {
     /// Appends entries, replacing any existing entries at or after the first new index.
     Append(Vec<Entry>),
     /// Removes all entries from this index on.
@@ -49,22 +49,22 @@ pub enum Action {
     Create,
 }
 
-impl Action {
-    /// Whether the action removes or replaces the entry at `index`.
+impl Change {
+    /// Whether the change removes or replaces the entry at `index`.
     pub(super) fn removes(&self, index: LogIndex) -> bool {
         match self {
-            Action::Append(entries) => entries.first().is_some_and(|first| first.index <= index),
-            Action::Truncate(first) => *first <= index,
-            Action::Compact(LogId { index: last, .. })
-            | Action::Marker(SnapshotNote { index: last, .. })
-            | Action::Forget(last) => index <= *last,
+            Change::Append(entries) => entries.first().is_some_and(|first| first.index <= index),
+            Change::Truncate(first) => *first <= index,
+            Change::Compact(LogId { index: last, .. })
+            | Change::Marker(SnapshotNote { index: last, .. })
+            | Change::Forget(last) => index <= *last,
             _ => false,
         }
     }
 }
 
 /// An operation: changes that take effect together.
-pub type Actions = Vec<(GroupId, Action)>;
+pub type Changes = Vec<(GroupId, Change)>;
 
 /// What the log holds.
 #[derive(Clone, Debug, Default)]
@@ -74,22 +74,22 @@ pub struct Model {
 
 impl Model {
     /// Applies an operation.
-    pub fn apply(&mut self, actions: &Actions) {
-        for (id, action) in actions {
-            self.state.entry(id.clone()).or_default().apply(action);
+    pub(crate) fn apply_changes(&mut self, changes: &Changes) {
+        for (id, change) in changes {
+            self.state.entry(id.clone()).or_default().apply(change);
         }
     }
 
     /// Whether a log would accept the operation: each change must be possible after the changes
     /// before it.
-    pub fn admits(&self, actions: &Actions) -> bool {
+    pub(crate) fn admits_changes(&self, changes: &Changes) -> bool {
         let mut copy = self.state.clone();
-        actions.iter().all(|(id, action)| {
+        changes.iter().all(|(id, change)| {
             let is_possible = match copy.get(id) {
-                None => matches!(action, Action::Create),
-                Some(held) => held.admits(action),
+                None => matches!(change, Change::Create),
+                Some(held) => held.admits(change),
             };
-            copy.entry(id.clone()).or_default().apply(action);
+            copy.entry(id.clone()).or_default().apply(change);
             is_possible
         })
     }
@@ -138,46 +138,46 @@ impl GroupContents {
         self.entries.get(position)
     }
 
-    fn apply(&mut self, action: &Action) {
+    fn apply(&mut self, change: &Change) {
         let GroupContents { state, entries } = self;
-        entries.retain(|entry| !action.removes(entry.index));
-        match action {
-            Action::Append(appended) => entries.extend_from_slice(appended),
-            Action::Compact(through) => state.compacted = Some(*through),
-            Action::Marker(snapshot) => {
+        entries.retain(|entry| !change.removes(entry.index));
+        match change {
+            Change::Append(appended) => entries.extend_from_slice(appended),
+            Change::Compact(through) => state.compacted = Some(*through),
+            Change::Marker(snapshot) => {
                 state.compacted = Some(LogId { index: snapshot.index, term: snapshot.term });
                 state.snapshot = Some(snapshot.clone());
                 state.hard.commit = state.hard.commit.map(|commit| commit.max(snapshot.index));
             }
-            Action::Note(snapshot) => state.snapshot = Some(snapshot.clone()),
-            Action::Hard(hard) => state.hard = hard.clone(),
-            Action::Put(key, value) => drop(state.stable.insert(key.clone(), value.clone())),
-            Action::Delete(key) => drop(state.stable.remove(key)),
-            Action::Truncate(_) | Action::Forget(_) | Action::Create => {}
+            Change::Note(snapshot) => state.snapshot = Some(snapshot.clone()),
+            Change::Hard(hard) => state.hard = hard.clone(),
+            Change::Put(key, value) => drop(state.stable.insert(key.clone(), value.clone())),
+            Change::Delete(key) => drop(state.stable.remove(key)),
+            Change::Truncate(_) | Change::Forget(_) | Change::Create => {}
         }
         let ends = entries.first().zip(entries.last());
         state.bounds = ends.and_then(|(first, last)| IndexRange::new(first.index, last.index));
     }
 
     /// Whether a log would accept this change to the group.
-    fn admits(&self, action: &Action) -> bool {
+    fn admits(&self, change: &Change) -> bool {
         let next = self.next();
         let compacted = self.state.compacted.map_or(LogIndex(0), |id| id.index);
-        match action {
-            Action::Append(entries) => {
+        match change {
+            Change::Append(entries) => {
                 entries.first().is_none_or(|first| first.index > compacted && first.index <= next)
             }
-            Action::Truncate(first) => *first > compacted && *first < next,
-            Action::Compact(through) => self.id_at(through.index) == Some(*through),
-            Action::Marker(snapshot) => {
+            Change::Truncate(first) => *first > compacted && *first < next,
+            Change::Compact(through) => self.id_at(through.index) == Some(*through),
+            Change::Marker(snapshot) => {
                 let entry = self.id_at(snapshot.index);
                 snapshot.index > compacted && entry.is_none_or(|id| id.term == snapshot.term)
             }
-            Action::Forget(through) => {
+            Change::Forget(through) => {
                 self.id_at(*through).is_some() && through.next() < Some(next)
             }
-            Action::Create => false,
-            Action::Note(_) | Action::Hard(_) | Action::Put(..) | Action::Delete(_) => true,
+            Change::Create => false,
+            Change::Note(_) | Change::Hard(_) | Change::Put(..) | Change::Delete(_) => true,
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::faults::{DeviceFault, Effect, FaultKind, effect_of, list_damage};
 use crate::latency::DiskTimes;
 use crate::mode::Mode;
 use crate::options::{Options, Stop};
-use crate::oracle::Action;
+use crate::oracle::Change;
 use crate::recording::Record;
 use crate::shape::Shape;
 use crate::tally::Tally;
@@ -115,10 +115,10 @@ fn a_batch_of_several_frames_survives_completely_or_not_at_all() {
     let groups = ["a", "b"].map(GroupId::named);
     let both = |indexes: std::ops::RangeInclusive<u64>, len: usize| {
         let entry = |index| Entry::command(LogIndex(index), Term(1), &vec![index as u8; len]);
-        let append = || Action::Append(indexes.clone().map(entry).collect());
+        let append = || Change::Append(indexes.clone().map(entry).collect());
         Step::Submit(vec![groups.iter().map(|id| (id.clone(), append())).collect()])
     };
-    let create = |id: &GroupId| Step::Submit(vec![vec![(id.clone(), Action::Create)]]);
+    let create = |id: &GroupId| Step::Submit(vec![vec![(id.clone(), Change::Create)]]);
     let mut steps: Vec<Step> = groups.iter().map(create).collect();
     steps.extend([both(1..=2, 140 << 10), Step::Reopen { closing: false }, both(3..=3, 10)]);
     for durability in [Durability::High, Durability::Low] {

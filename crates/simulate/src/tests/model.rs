@@ -10,7 +10,7 @@ use super::amount;
 use crate::engine;
 use crate::jobs::save_image;
 use crate::mode::Mode;
-use crate::oracle::{Action, GroupContents, Model, State};
+use crate::oracle::{Change, GroupContents, Model, State};
 use crate::shape::Shape;
 use crate::workload::{Step, next_entry, plan};
 use raftlog_fastlog::{FastLog, LogView, Memory, Options};
@@ -54,12 +54,12 @@ impl LogAndModel {
     }
 
     fn do_step(&mut self, step: &Step) {
-        for actions in step.operations() {
-            self.model.apply(actions);
-            match actions.as_slice() {
-                [(id, Action::Create)] => drop(self.log().create_group(id).expect("created")),
+        for changes in step.operations() {
+            self.model.apply_changes(changes);
+            match changes.as_slice() {
+                [(id, Change::Create)] => drop(self.log().create_group(id).expect("created")),
                 _ => {
-                    let batch = engine::encode(self.log(), actions).expect("fits");
+                    let batch = engine::encode(self.log(), changes).expect("fits");
                     self.log().write(batch).expect("written");
                 }
             }
@@ -157,9 +157,9 @@ proptest! {
         prop_assert!(log.recovery().clean);
         prop_assert_eq!(engine::state_of(&log).expect("reads"), both.model.state());
         for (id, held) in both.model.state() {
-            let actions = vec![(id, Action::Append(vec![next_entry(&held)]))];
-            log.write(engine::encode(&log, &actions).expect("fits")).expect("written");
-            both.model.apply(&actions);
+            let changes = vec![(id, Change::Append(vec![next_entry(&held)]))];
+            log.write(engine::encode(&log, &changes).expect("fits")).expect("written");
+            both.model.apply_changes(&changes);
         }
         log.sync().expect("synced");
         drop(log);
