@@ -309,6 +309,10 @@ impl Run {
             let ticket = log.submit(engine::encode(log, changes)?)?;
             let is_acknowledged = ticket.ack() == Ack::Accepted;
             if is_acknowledged {
+                // A batch that only moves commit indexes is acknowledged only to a caller that waits.
+                if changes.iter().all(|(_, change)| change.sets_hard_state()) {
+                    ticket.wait()?;
+                }
                 self.acknowledge(op)?;
             }
             if !is_acknowledged || until_durable {
@@ -346,10 +350,14 @@ impl Run {
         };
         let has_room = changes.clone().map(queued_entries).sum::<usize>() <= queue_max as usize;
         let creates_group = changes.any(|change| matches!(change, Change::Create));
-        // A compaction waits until everything before it is flushed, so it would also wait for the
-        // sync.
-        let compacts =
-            last.iter().any(|(_, change)| matches!(change, Change::Compact(_) | Change::Marker(_)));
+        // A compaction, a snapshot or a clear waits until everything before it is flushed, so it
+        // would also wait for the sync.
+        let compacts = last.iter().any(|(_, change)| {
+            matches!(
+                change,
+                Change::Compact(_) | Change::Marker(_) | Change::Install(_) | Change::Clear
+            )
+        });
         let can_be_late = self.shows_only_durable()
             && !others.is_empty()
             && has_room

@@ -73,6 +73,10 @@ pub fn encode(log: &FastLog, changes: &Changes) -> Result<Batch, Error> {
             Change::Marker(snapshot) => batch.snapshot_marker(group, snapshot, applied)?,
             Change::Note(snapshot) => batch.snapshot_note(group, snapshot)?,
             Change::Hard(hard) => batch.hard_state(group, hard)?,
+            Change::TermAndVote(term, vote) => batch.term_and_vote(group, *term, vote.clone())?,
+            Change::Commit(index) => batch.commit_index(group, *index),
+            Change::Install(snapshot) => batch.install_snapshot(group, snapshot, applied)?,
+            Change::Clear => batch.clear(group),
             Change::Put(key, value) => batch.set_stable(group, key, value)?,
             Change::Delete(key) => batch.remove_stable(group, key)?,
             // FastLog workloads never contain `Forget`, which only raft-fastlog supports.

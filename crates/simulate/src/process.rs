@@ -355,8 +355,18 @@ mod tests {
         assert!(rounds.result.acknowledged > 500 && rounds.result.violations == 0);
         // An operation that was reported as acknowledged but never written is noticed.
         let round = rounds.next_round();
-        let next = round.task.from + 1;
-        let reports = [ChildMessage::Submitting(next), ChildMessage::Acknowledged(next)];
+        let mut reports = Vec::new();
+        let mut model = rounds.held.clone();
+        let operations =
+            endless_steps(rounds.seed, &rounds.shape).flat_map(|step| step.operations().to_vec());
+        for (number, operation) in (1..).zip(operations).skip(round.task.from) {
+            reports.extend([ChildMessage::Submitting(number), ChildMessage::Acknowledged(number)]);
+            model.apply_changes(&operation);
+            // The loss of an operation without an effect, such as a repeated snapshot, is invisible.
+            if model.digest() != rounds.held.digest() {
+                break;
+            }
+        }
         assert!(!rounds.judge(&round, &reports, Arc::new(OsFs), clock(), dir.path()));
         assert_eq!(rounds.result.violations, 1);
     }

@@ -23,7 +23,9 @@ use crate::tally::Tally;
 use crate::tests::amount;
 use crate::workload::{Step, next_entry, plan};
 use raftlog_model::Durability::{self, High, Low, Mid};
-use raftlog_model::{Entry, GroupId, HardState, LogId, LogIndex, SharedBytes, StableValue, Term};
+use raftlog_model::{
+    Entry, GroupId, HardState, LogId, LogIndex, SharedBytes, SnapshotNote, StableValue, Term,
+};
 use raftlog_vfs::sim::{Profile, Seed, Torn};
 
 /// Maximum number of distinct images to try when searching for a bug. No bug needs more than a
@@ -45,6 +47,8 @@ enum Search {
     QuietGroups,
     /// Power cuts while purges remove segments from the middle of the log.
     Gaps,
+    /// Power cuts while purges remove the segments in which a group was cleared.
+    ClearedGroups,
     /// Power cuts while a node frees its full disk.
     FullDisk,
     /// Calls that fail, followed by power cuts.
@@ -150,6 +154,41 @@ fn steps_that_leave_gaps() -> Vec<Step> {
     steps
 }
 
+/// In each round, a group with large keys installs a snapshot, is cleared in a later segment, and
+/// appends from index 1. A purge then copies that entry, and removes the segment with the clear.
+/// In the first round it removes all earlier segments too, and writes a base in parts. In the
+/// other rounds, a large quiet entry keeps the segment with the snapshot, so a gap hides the clear.
+fn steps_that_clear_a_group() -> Vec<Step> {
+    let mut steps: Vec<Step> = steps_that_create_two_groups().collect();
+    steps.extend([step_of("cleared", Change::Create), vote_step("cleared", 1)]);
+    for key in 0..2 {
+        steps.push(step_of("cleared", Change::Put(vec![key], StableValue::bytes(&[key; 2200]))));
+    }
+    let note = SharedBytes::default();
+    let snapshot = SnapshotNote { index: LogIndex(5), term: Term(1), id: None, note };
+    for (round, quiet_len) in (0..).zip([10, 3000, 3000]) {
+        let busy = |first: u64| {
+            (first..first + 3).map(move |offset| append_step("busy", 6 * round + offset, 7000))
+        };
+        let quiet_entry = Entry::command(LogIndex(round + 1), Term(1), &vec![7; quiet_len]);
+        steps.push(Step::Submit(vec![vec![
+            (GroupId::named("cleared"), Change::Install(snapshot.clone())),
+            (GroupId::named("quiet"), Change::Append(vec![quiet_entry])),
+        ]]));
+        steps.push(append_step("cleared", 6, 20));
+        steps.extend(busy(1));
+        steps.extend([step_of("cleared", Change::Clear), append_step("cleared", 1, 20)]);
+        steps.extend(busy(4));
+        if round == 2 {
+            // The purge must then learn of the clear from the files.
+            steps.push(Step::Reopen { closing: false });
+        }
+        steps.extend([compact_step("busy", 6 * round + 6), Step::Purge, Step::Wait { ms: 3 }]);
+    }
+    steps.push(Step::Reopen { closing: false });
+    steps
+}
+
 /// Another program fills the disk. The node restarts, votes, compacts and purges, and appends again.
 fn steps_on_a_full_disk() -> Vec<Step> {
     let mut steps = vec![Step::LeaveFree { bytes: 1 << 20 }, Step::Reopen { closing: true }];
@@ -169,6 +208,7 @@ impl Search {
             Search::RecycledSegments => Some(steps_that_recycle_segments()),
             Search::QuietGroups => Some(steps_with_a_quiet_group()),
             Search::Gaps => Some(steps_that_leave_gaps()),
+            Search::ClearedGroups => Some(steps_that_clear_a_group()),
             Search::FullDisk => Some(steps_on_a_full_disk()),
             _ => None,
         }
@@ -284,7 +324,7 @@ fn the_sound_engine_passes_on_a_disk_that_does_not_reorder_writes() {
 fn the_sound_engine_passes_with_a_quiet_group_and_on_a_full_disk() {
     let modes = [STRICT, MID, LOW, MEMORY].into_iter().chain(Mode::all());
     for (seed, mode) in (0..).zip(modes).take(amount(4, 16)) {
-        for search in [Search::QuietGroups, Search::Gaps, Search::FullDisk] {
+        for search in [Search::QuietGroups, Search::Gaps, Search::ClearedGroups, Search::FullDisk] {
             let tally =
                 try_seed(mode, search, seed, Profile::StrictPosix, amount(600, IMAGES_MAX), &[]);
             assert!(tally.violations.is_empty(), "{mode}, {search:?}: {:?}", tally.violations);

@@ -179,8 +179,31 @@ impl Planner {
                 Some(node) => Step::Ready(self.ready(&node)),
                 None => Step::Submit(vec![self.operation()]),
             },
+            (22 | 23, _) => self.vote_and_commit(),
             _ => Step::Submit(vec![self.operation()]),
         }
+    }
+
+    /// Two operations of one group, in either order: one sets term and vote, and one sets the
+    /// commit index. The second is submitted while the first may still be queued.
+    fn vote_and_commit(&mut self) -> Step {
+        let position = self.dice.index(self.model.groups().len());
+        let Some(id) = self.model.groups().nth(position).cloned() else { return Step::Sync };
+        let hard = self.next_hard_state(&self.contents_of(&id));
+        let mut operations = Vec::new();
+        for change in self.in_parts(hard) {
+            let operation = vec![(id.clone(), change)];
+            self.model.apply_changes(&operation);
+            operations.push(operation);
+        }
+        Step::Submit(operations)
+    }
+
+    /// The two changes that together set `hard`, in a random order.
+    fn in_parts(&mut self, hard: HardState) -> Vec<Change> {
+        let vote = Change::TermAndVote(hard.term.unwrap_or_default(), hard.vote);
+        let commit = Change::Commit(hard.commit);
+        if self.dice.below(2) == 0 { vec![vote, commit] } else { vec![commit, vote] }
     }
 
     /// One operation, sometimes on several groups.
@@ -252,7 +275,9 @@ impl Planner {
         let mut put = |change: Change| changes.push((id.clone(), change));
         if self.dice.below(8) == 0 {
             let index = LogIndex(next.0 + self.dice.below(3));
-            put(Change::Marker(self.snapshot(index, term)));
+            let snapshot = self.snapshot(index, term);
+            let installs = self.dice.below(2) == 0;
+            put(if installs { Change::Install(snapshot) } else { Change::Marker(snapshot) });
             next = LogIndex(index.0 + 1);
             hard.commit = Some(index);
         } else if elected && self.dice.below(2) == 0 {
@@ -276,7 +301,11 @@ impl Planner {
             let candidate = Candidate::Bytes(SharedBytes::from(&b"10.0.0.7:8300"[..]));
             hard.vote = Some(Vote { term: Some(term), candidate: Some(candidate) });
         }
-        put(Change::Hard(hard));
+        if self.dice.below(2) == 0 {
+            put(Change::Hard(hard));
+        } else {
+            self.in_parts(hard).into_iter().for_each(put);
+        }
         self.model.apply_changes(&changes);
         changes
     }
@@ -285,7 +314,9 @@ impl Planner {
     fn change(&mut self, id: &GroupId) -> Vec<Change> {
         let group = self.contents_of(id);
         let next = group.next();
-        let Some(term) = group.state.hard.term else { return vec![self.next_hard_state(&group)] };
+        let Some(term) = group.state.hard.term else {
+            return vec![Change::Hard(self.next_hard_state(&group))];
+        };
         let first = group.entries.first().map_or(next.0, |entry| entry.index.0);
         let mut random_entry_from = |lowest: u64| {
             let index = (lowest < next.0).then(|| lowest + self.dice.below(next.0 - lowest));
@@ -296,7 +327,7 @@ impl Planner {
         let snapshot = group.state.snapshot.as_ref().map(|snapshot| snapshot.index);
         let committed = group.state.hard.commit.max(snapshot).unwrap_or_default();
         let uncommitted = random_entry_from(first.max(committed.0 + 1));
-        vec![match (self.dice.below(20), at, uncommitted) {
+        vec![match (self.dice.below(25), at, uncommitted) {
             (0 | 1, _, Some(entry)) => Change::Truncate(entry.index),
             (2 | 3, _, Some(entry)) => Change::Append(self.entries(entry.index, term)),
             (4..=7, Some(at), _) => return self.compaction(&group, at),
@@ -306,14 +337,53 @@ impl Planner {
             }
             (9, Some(at), _) => Change::Marker(self.snapshot(at.index, at.term)),
             (10, Some(at), _) => Change::Note(self.snapshot(at.index, at.term)),
-            (11 | 12, ..) => self.next_hard_state(&group),
+            (11 | 12, ..) => Change::Hard(self.next_hard_state(&group)),
             (13, ..) => {
                 let number = self.dice.next_u64().to_be_bytes();
                 Change::Put(self.key(), StableValue::bytes(&number))
             }
             (14, ..) => Change::Delete(self.key()),
+            (15, _, Some(entry)) => return self.conflicting_snapshot(&group, entry.index),
+            (16, Some(at), _) => Change::Install(self.snapshot(at.index, at.term)),
+            (17, ..) => Change::Install(self.snapshot_outside_log(&group, term)),
+            (18, ..) => return self.clearing(term),
             _ => Change::Append(self.entries(next, term)),
         }]
+    }
+
+    /// A new leader sends a snapshot that ends at `index`, where the group has an older entry.
+    fn conflicting_snapshot(&mut self, group: &GroupContents, index: LogIndex) -> Vec<Change> {
+        let term = self.next_term(group);
+        vec![Change::TermAndVote(term, None), Change::Install(self.snapshot(index, term))]
+    }
+
+    /// The group's own snapshot again, an older snapshot, or a snapshot beyond the last entry.
+    fn snapshot_outside_log(&mut self, group: &GroupContents, term: Term) -> SnapshotNote {
+        match (self.dice.below(3), &group.state.snapshot, group.state.compacted) {
+            (0, Some(known), _) => known.clone(),
+            (1, Some(_), Some(compacted)) => {
+                let index = LogIndex(1 + self.dice.below(compacted.index.0));
+                self.snapshot(index, compacted.term)
+            }
+            _ => {
+                let index = LogIndex(group.next().0 + self.dice.below(3));
+                self.snapshot(index, term)
+            }
+        }
+    }
+
+    /// Clears the group and removes its commit index. The same operation may set a key before
+    /// that, and append entries afterwards.
+    fn clearing(&mut self, term: Term) -> Vec<Change> {
+        let mut changes = Vec::new();
+        if self.dice.below(2) == 0 {
+            changes.push(Change::Put(self.key(), StableValue::bytes(b"before the clear")));
+        }
+        changes.extend([Change::Clear, Change::Commit(None)]);
+        if self.dice.below(2) == 0 {
+            changes.push(Change::Append(self.entries(LogIndex(1), term)));
+        }
+        changes
     }
 
     fn key(&mut self) -> Vec<u8> {
@@ -367,18 +437,22 @@ impl Planner {
         SnapshotNote { index, term, id, note: SharedBytes::default() }
     }
 
-    /// A new term, perhaps a vote, and a commit index that is not lower than before.
-    fn next_hard_state(&mut self, group: &GroupContents) -> Change {
+    fn next_term(&mut self, group: &GroupContents) -> Term {
         self.term = self.term.max(group.state.hard.term.unwrap_or_default().0) + 1;
-        let term = Some(Term(self.term));
+        Term(self.term)
+    }
+
+    /// A new term, perhaps a vote, and a commit index that is not lower than before.
+    fn next_hard_state(&mut self, group: &GroupContents) -> HardState {
+        let term = Some(self.next_term(group));
         let vote = Vote { term, candidate: None };
         let commit = group.state.hard.commit.unwrap_or_default().0;
         let further = self.dice.below(group.next().0.saturating_sub(commit).max(1));
-        Change::Hard(HardState {
+        HardState {
             term,
             vote: (self.dice.below(2) == 0).then_some(vote),
             commit: Some(LogIndex(commit + further)),
-        })
+        }
     }
 }
 
@@ -386,6 +460,8 @@ impl Planner {
 mod tests {
     use super::*;
     use crate::shape::StepList;
+    use raftlog_model::LogState;
+    use std::collections::BTreeSet;
 
     #[test]
     fn a_seed_always_gives_the_same_plan_and_every_step_is_possible() {
@@ -451,6 +527,38 @@ mod tests {
             }
         }
         assert!(readys > 100 && markers > 10, "{readys} {markers}");
+    }
+
+    /// The situation in which a snapshot is installed, or a group is cleared.
+    fn situation(group: &GroupContents, change: &Change) -> Option<&'static str> {
+        let LogState { compacted, snapshot: known, stable, .. } = &group.state;
+        let snapshot = match change {
+            Change::Install(snapshot) => snapshot,
+            Change::Clear if compacted.is_none() => return Some("clear without compaction"),
+            Change::Clear if !stable.is_empty() => return Some("clear with compaction and keys"),
+            _ => return None,
+        };
+        Some(match group.id_at(snapshot.index) {
+            Some(entry) if entry.term == snapshot.term => "matching",
+            Some(_) => "conflicting",
+            None if known.as_ref() == Some(snapshot) => "repeated",
+            None if snapshot.index < group.next() => "older",
+            None => "beyond the end",
+        })
+    }
+
+    #[test]
+    fn plans_install_snapshots_and_clear_groups_in_every_situation() {
+        let mut situations = BTreeSet::new();
+        for seed in 0..60 {
+            let mut model = Model::default();
+            let steps = plan(Seed(seed), &Shape::usual(60));
+            for (id, change) in steps.iter().flat_map(Step::operations).flatten() {
+                situations.extend(model.group(id).and_then(|group| situation(group, change)));
+                model.apply_changes(&vec![(id.clone(), change.clone())]);
+            }
+        }
+        assert_eq!(situations.len(), 7, "{situations:?}");
     }
 
     #[test]

@@ -274,6 +274,8 @@ impl GroupHistory<'_> {
         let (check, by) = match self.removing_change(*lifetime.end(), entry) {
             Some(Change::Compact(_) | Change::Forget(_)) => (Check::S07, "a compaction"),
             Some(Change::Marker(_)) => (Check::S10, "a snapshot marker"),
+            Some(Change::Install(_)) => (Check::S10, "a snapshot"),
+            Some(Change::Clear) => (Check::S06, "clearing the group"),
             _ => (Check::S06, "a truncation or a conflict"),
         };
         let message = format!("entry {} has reappeared although {by} removed it", entry.index);
@@ -294,7 +296,10 @@ impl GroupHistory<'_> {
     fn removing_change(&self, last: usize, entry: &Entry) -> Option<&Change> {
         let (changes, _) = self.history.operation(last)?;
         let of_group = changes.iter().filter(|(id, _)| id == self.id);
-        of_group.map(|(_, change)| change).find(|change| change.removes(entry.index))
+        let mut changes = of_group.map(|(_, change)| change);
+        let by_index = changes.clone().find(|change| change.removes(entry.index));
+        // Only a conflicting snapshot removes entries regardless of their index.
+        by_index.or_else(|| changes.find(|change| matches!(change, Change::Install(_))))
     }
 
     /// Compares everything except the entries with what was promised.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::compat::{Actions, changes_of};
 use crate::oracle::model::{Change, Changes, Model, State};
 use crate::oracle::promise::{AckStage, MayLose, ModePromise, RETRY_AFTER};
-use raftlog_model::{GroupId, LogIndex};
+use raftlog_model::{GroupId, HardState, LogId, LogIndex};
 
 /// A number of operations. `OpNumber(3)` also stands for the third operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -49,6 +49,13 @@ impl Op {
             |(_, change): &(_, Change)| matches!(change, Change::Put(..) | Change::Delete(_));
         self.changes_vote || self.changes_term || self.changes.iter().any(changes_key)
     }
+}
+
+/// An entry, and the position of the operation that appended it.
+#[derive(Clone, Copy)]
+struct Appended {
+    entry: LogId,
+    position: usize,
 }
 
 /// All operations on a log, and what was acknowledged.
@@ -176,6 +183,11 @@ impl History {
                     changes_term |= before.and_then(|before| before.term) != hard.term;
                     changes_vote |=
                         before.and_then(|before| before.vote.as_ref()) != hard.vote.as_ref();
+                }
+                Change::TermAndVote(term, vote) => {
+                    let before = self.model.group(id).map(|held| &held.state.hard);
+                    changes_term |= before.and_then(|before| before.term) != Some(*term);
+                    changes_vote |= before.and_then(|before| before.vote.as_ref()) != vote.as_ref();
                 }
                 Change::Put(key, _) | Change::Delete(key) => {
                     changes_term |= key == TERM_KEY;
@@ -411,14 +423,19 @@ impl History {
     fn appending_op_positions(
         &self,
         ops: OpNumber,
-    ) -> BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> {
-        let mut writers: BTreeMap<&GroupId, BTreeMap<LogIndex, usize>> = BTreeMap::new();
+    ) -> BTreeMap<&GroupId, BTreeMap<LogIndex, Appended>> {
+        let mut writers: BTreeMap<&GroupId, BTreeMap<LogIndex, Appended>> = BTreeMap::new();
         for (position, op) in self.ops.iter().enumerate().take(ops.0) {
             for (id, change) in &op.changes {
                 let group = writers.entry(id).or_default();
+                if group.values().any(|appended| change.conflicts_with(appended.entry)) {
+                    group.clear();
+                }
                 group.retain(|index, _| !change.removes(*index));
                 if let Change::Append(entries) = change {
-                    group.extend(entries.iter().map(|entry| (entry.index, position)));
+                    for entry in entries {
+                        group.insert(entry.index, Appended { entry: entry.id(), position });
+                    }
                 }
             }
         }
@@ -432,7 +449,9 @@ impl History {
         // For each operation, the group of each of its entries that is still in the log.
         let mut groups_of_entries = vec![Vec::new(); self.ops.len()];
         for (group, entries) in self.appending_op_positions(promises.acknowledged) {
-            entries.into_values().for_each(|writer| groups_of_entries[writer].push(group));
+            for appended in entries.into_values() {
+                groups_of_entries[appended.position].push(group);
+            }
         }
         // Accumulate the losses from the newest operation backwards.
         let mut losses = vec![Loss::default()];
@@ -487,9 +506,18 @@ impl History {
             let (found_state, expected_state) = (&found.state, &expected.state);
             match change {
                 Change::Append(entries) => entries.iter().any(|entry| {
-                    writers[id].get(&entry.index) == Some(&position) && !found.holds(entry)
+                    let writer = writers[id].get(&entry.index).map(|appended| appended.position);
+                    writer == Some(position) && !found.holds(entry)
                 }),
                 Change::Hard(hard) => expected_state.hard == *hard && found_state.hard != *hard,
+                Change::TermAndVote(term, vote) => {
+                    let has_both =
+                        |hard: &HardState| hard.term == Some(*term) && hard.vote == *vote;
+                    has_both(&expected_state.hard) && !has_both(&found_state.hard)
+                }
+                Change::Commit(index) => {
+                    expected_state.hard.commit == *index && found_state.hard.commit != *index
+                }
                 Change::Put(key, value) => {
                     expected_state.stable.get(key) == Some(value)
                         && found_state.stable.get(key) != Some(value)
@@ -511,7 +539,7 @@ mod tests {
     use crate::mode::Mode;
     use crate::oracle::{GroupContents, promise_of};
     use crate::workload::next_entry;
-    use raftlog_model::{Durability, Entry, HardState, LogId, StableValue, Term, Vote};
+    use raftlog_model::{Durability, Entry, SnapshotNote, StableValue, Term, Vote};
 
     struct TestLog {
         history: History,
@@ -578,6 +606,27 @@ mod tests {
         let promises = log.promises();
         assert_eq!(log.history.groups_hit(OpNumber(1), &promises).count(), 0);
         assert!(!log.loss(1).window.is_zero(), "the operations are lost all the same");
+    }
+
+    #[test]
+    fn entries_that_a_snapshot_or_a_clear_removed_are_not_lost() {
+        let install = |index, term| {
+            let note = Default::default();
+            Change::Install(SnapshotNote {
+                index: LogIndex(index),
+                term: Term(term),
+                id: None,
+                note,
+            })
+        };
+        let cases =
+            [(install(2, 1), 3), (install(2, 2), 0), (install(9, 1), 0), (Change::Clear, 0)];
+        for (change, lost_entries) in cases {
+            let mut log = TestLog::new();
+            log.append(5);
+            log.add_acknowledged(vec![change.clone()]);
+            assert_eq!(log.loss(1).entries, lost_entries, "{change:?}");
+        }
     }
 
     #[test]

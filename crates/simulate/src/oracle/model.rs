@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 use raftlog_model::{
     Entry, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SnapshotNote, StableValue,
+    Term, Vote,
 };
 
 /// Everything that a caller can see of a group.
@@ -41,6 +42,14 @@ pub enum Change {
     Note(SnapshotNote),
     /// Sets term, vote and commit index.
     Hard(HardState),
+    /// Sets term and vote, and keeps the commit index.
+    TermAndVote(Term, Option<Vote>),
+    /// Sets or removes the commit index, and keeps term and vote.
+    Commit(Option<LogIndex>),
+    /// Installs a snapshot, which may match the log, conflict with it, or end outside it.
+    Install(SnapshotNote),
+    /// Removes all entries, the compaction and the snapshot note.
+    Clear,
     /// Sets a stable key.
     Put(Vec<u8>, StableValue),
     /// Removes a stable key.
@@ -50,16 +59,31 @@ pub enum Change {
 }
 
 impl Change {
-    /// Whether the change removes or replaces the entry at `index`.
+    /// Whether the change removes or replaces the entry at `index`. A snapshot that
+    /// [conflicts](Change::conflicts_with) with the log removes the other entries too.
     pub(super) fn removes(&self, index: LogIndex) -> bool {
         match self {
             Change::Append(entries) => entries.first().is_some_and(|first| first.index <= index),
             Change::Truncate(first) => *first <= index,
             Change::Compact(LogId { index: last, .. })
             | Change::Marker(SnapshotNote { index: last, .. })
+            | Change::Install(SnapshotNote { index: last, .. })
             | Change::Forget(last) => index <= *last,
+            Change::Clear => true,
             _ => false,
         }
+    }
+
+    /// Whether the change installs a snapshot that ends at the index of `entry`, but with another
+    /// term. The term 0 stands for an unknown term, and matches every snapshot.
+    pub(super) fn conflicts_with(&self, entry: LogId) -> bool {
+        let Change::Install(snapshot) = self else { return false };
+        entry.index == snapshot.index && entry.term != snapshot.term && entry.term != Term(0)
+    }
+
+    /// Whether the change sets a HardState or a part of it.
+    pub fn sets_hard_state(&self) -> bool {
+        matches!(self, Change::Hard(_) | Change::TermAndVote(..) | Change::Commit(_))
     }
 }
 
@@ -140,15 +164,34 @@ impl GroupContents {
 
     fn apply(&mut self, change: &Change) {
         let GroupContents { state, entries } = self;
+        if entries.iter().any(|entry| change.conflicts_with(entry.id())) {
+            entries.clear();
+        }
         entries.retain(|entry| !change.removes(entry.index));
         match change {
             Change::Append(appended) => entries.extend_from_slice(appended),
             Change::Compact(through) => state.compacted = Some(*through),
             Change::Marker(snapshot) => {
-                state.compacted = Some(LogId { index: snapshot.index, term: snapshot.term });
+                start_after(state, snapshot);
                 state.snapshot = Some(snapshot.clone());
-                state.hard.commit = state.hard.commit.map(|commit| commit.max(snapshot.index));
             }
+            Change::Install(snapshot) => {
+                if state.compacted.is_none_or(|compacted| compacted.index < snapshot.index) {
+                    start_after(state, snapshot);
+                }
+                if state.snapshot.as_ref().is_none_or(|known| known.index <= snapshot.index) {
+                    state.snapshot = Some(snapshot.clone());
+                }
+            }
+            Change::Clear => {
+                state.compacted = None;
+                state.snapshot = None;
+            }
+            Change::TermAndVote(term, vote) => {
+                state.hard.term = Some(*term);
+                state.hard.vote = vote.clone();
+            }
+            Change::Commit(index) => state.hard.commit = *index,
             Change::Note(snapshot) => state.snapshot = Some(snapshot.clone()),
             Change::Hard(hard) => state.hard = hard.clone(),
             Change::Put(key, value) => drop(state.stable.insert(key.clone(), value.clone())),
@@ -178,8 +221,17 @@ impl GroupContents {
             }
             Change::Create => false,
             Change::Note(_) | Change::Hard(_) | Change::Put(..) | Change::Delete(_) => true,
+            Change::TermAndVote(..) | Change::Commit(_) | Change::Install(_) | Change::Clear => {
+                true
+            }
         }
     }
+}
+
+/// Lets the log begin after `snapshot`, and raises a lower commit index to the snapshot's index.
+fn start_after(state: &mut LogState, snapshot: &SnapshotNote) {
+    state.compacted = Some(LogId { index: snapshot.index, term: snapshot.term });
+    state.hard.commit = state.hard.commit.map(|commit| commit.max(snapshot.index));
 }
 
 /// A digest of everything that a log holds.

@@ -37,10 +37,11 @@ const fn planted(
 
 use Check::{S01, S02, S03, S04, S05, S06, S07, S08, S09, S10, S11, S12, S13, S14, S15, S16, S17};
 use Search::{
-    Crashes, Damage, FailingCalls, FailingReads, FullDisk, Gaps, QuietGroups, RecycledSegments,
+    ClearedGroups, Crashes, Damage, FailingCalls, FailingReads, FullDisk, Gaps, QuietGroups,
+    RecycledSegments,
 };
 
-/// The known ways to lose data, numbered from 1 to 32. Some numbers have several bugs. [`Check`]
+/// The known ways to lose data, numbered from 1 to 35. Some numbers have several bugs. [`Check`]
 /// defines the codes.
 const PLANTED: &[Planted] = &[
     planted(1, &[Bug::NameNotSynced], STRICT, Crashes, &[S02]),
@@ -99,6 +100,10 @@ const PLANTED: &[Planted] = &[
     planted(32, &[Bug::OldBaseTrusted], STRICT, Gaps, &[S17]),
     planted(32, &[Bug::RemovedKeysReturn], STRICT, Gaps, &[S08]),
     planted(32, &[Bug::LiveSegmentRemoved], STRICT, Gaps, &[S06]),
+    planted(33, &[Bug::CommitFromTables], STRICT, Crashes, &[S08]),
+    planted(34, &[Bug::ConflictKeepsEntries], STRICT, Crashes, &[S10]),
+    planted(35, &[Bug::ClearDropsKeys], STRICT, Crashes, &[S08]),
+    planted(35, &[Bug::PartsIgnoreClear], STRICT, ClearedGroups, &[S10]),
 ];
 
 /// Additional bugs, which test the checks that no element of [`PLANTED`] names. Check S18 is not
@@ -244,7 +249,7 @@ fn every_known_way_to_lose_data_is_planted() {
     let mut numbers: Vec<u8> = PLANTED.iter().map(|planted| planted.number).collect();
     assert!(numbers.is_sorted());
     numbers.dedup();
-    assert_eq!(numbers, (1..=32).collect::<Vec<u8>>());
+    assert_eq!(numbers, (1..=35).collect::<Vec<u8>>());
 }
 
 #[test]

@@ -19,6 +19,11 @@ fn assert_reads_agree(log: &raftlog_fastlog::FastLog) {
     for (_, group) in log.groups() {
         let walked = log.entries(group, raftlog_model::IndexRange::ALL);
         let walked: Vec<_> = walked.map(|found| found.expect("reads").entry).collect();
+        let compacted = log.state(group).and_then(|state| state.compacted).map(|id| id.index);
+        let first_entry = walked.first().map(|entry| entry.index);
+        let last_entry = walked.last().map(|entry| entry.index);
+        assert_eq!(log.first_index(group), first_entry.or_else(|| compacted?.next()));
+        assert_eq!(log.last_index(group), last_entry.or(compacted));
         let last = walked.last().map_or(0, |entry| entry.index.0);
         let first = walked.first().map_or(0, |entry| entry.index.0);
         for index in
