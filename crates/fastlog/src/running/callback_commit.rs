@@ -8,10 +8,13 @@
 use std::time::Duration;
 
 /// A flush stops waiting when no batch has arrived for `1 / PAUSE_DIVISOR` of the previous flush's
-/// duration, or for [`PAUSE_MAX`]. This is all that a single writer can lose when a busy period has
-/// just ended.
+/// duration, or for [`PAUSE_MAX`]. A single writer loses this much once, if it writes just after a
+/// busy period.
 const PAUSE_DIVISOR: u32 = 4;
 const PAUSE_MAX: Duration = Duration::from_micros(100);
+/// The first new batch may take as long as the previous flush took, but no longer than this, because
+/// its writer must first wake up. Only batches that were queued during that flush wait for it.
+const FIRST_BATCH_MAX: Duration = Duration::from_micros(250);
 /// While batches keep arriving, a flush waits at most this many times as long as the previous one took.
 const WAIT_FACTOR: u32 = 3;
 
@@ -91,7 +94,7 @@ impl CallbackCommit {
             return None;
         }
         let Some(last_arrival) = self.last_arrival else {
-            return Some(self.ended.saturating_add(self.took));
+            return Some(self.ended.saturating_add(self.took.min(FIRST_BATCH_MAX)));
         };
         let pause = (self.took / PAUSE_DIVISOR).min(PAUSE_MAX);
         let limit = self.ended.saturating_add(self.took.saturating_mul(WAIT_FACTOR));
@@ -141,6 +144,16 @@ mod tests {
         let mut commit = busy();
         submit(&mut commit, 1, us(1590));
         assert_eq!(commit.delays_flush_until(), Some(us(1600)));
+    }
+
+    #[test]
+    fn a_batch_that_was_queued_during_a_stall_does_not_wait_as_long_again() {
+        let mut commit = busy();
+        submit(&mut commit, 16, us(1010));
+        commit.begin_flush();
+        commit.record_batch(PreviousBatch::InFlight, || us(5000));
+        commit.record_flush(17, us(2_000_000), us(1_998_000));
+        assert_eq!(commit.delays_flush_until(), Some(us(2_000_250)));
     }
 
     #[test]

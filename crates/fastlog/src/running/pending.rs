@@ -23,6 +23,8 @@ struct Pending {
     hard: Option<Arc<HardState>>,
     /// The last operation that added, removed or replaced entries.
     entries_op: OpNo,
+    /// The last operation that changed the group's name, its snapshot note or one of its stable keys.
+    state_op: OpNo,
     /// The last operation that changed the group's term, its vote or one of its stable keys.
     vote_op: OpNo,
 }
@@ -32,11 +34,8 @@ impl Pending {
     fn record(&mut self, change: &Change, extent: GroupExtent, op: OpNo) {
         self.extent = Some(extent);
         match change {
-            Change::SetHardState(_)
-            | Change::SetVote(_)
-            | Change::SetCommit(_)
-            | Change::State { .. }
-            | Change::Name(_) => {}
+            Change::SetHardState(_) | Change::SetVote(_) | Change::SetCommit(_) => {}
+            Change::State { .. } | Change::Name(_) => self.state_op = op,
             Change::Append(_)
             | Change::Truncate(_)
             | Change::Compact { .. }
@@ -161,19 +160,19 @@ impl PendingGroups {
     }
 
     /// Whether a batch must wait until the tables show earlier batches of its groups. A compaction
-    /// names the term of an entry, which only the tables have. A deferred operation needs the whole group.
+    /// names the term of an entry, which only the tables have. A deferred operation needs everything
+    /// but the hard state.
     pub(super) fn must_wait_for_tables(&self, batch: &Batch, visible: OpNo) -> bool {
         batch.effects.as_slice().iter().any(|Effect { group, change }| {
-            let tracked = || self.groups.get(*group);
-            match change {
-                Change::Compact { .. } => {
-                    tracked().is_some_and(|tracked| tracked.pending.entries_op > visible)
-                }
+            let pending = || self.groups.get(*group).map(|tracked| &tracked.pending);
+            let needed_op = match change {
+                Change::Compact { .. } => pending().map(|pending| pending.entries_op),
                 Change::Deferred(_) => {
-                    tracked().is_some_and(|tracked| tracked.ops.last() > visible)
+                    pending().map(|pending| pending.entries_op.max(pending.state_op))
                 }
-                _ => false,
-            }
+                _ => None,
+            };
+            needed_op.is_some_and(|op| op > visible)
         })
     }
 
@@ -223,9 +222,7 @@ impl PendingGroups {
         for effect in batch.effects.as_slice() {
             self.check_effect(effect, context, &mut checked, &mut changes)?;
         }
-        if batch.added_bytes > 0 {
-            self.add_hard_states(batch)?;
-        }
+        self.add_hard_states(batch)?;
         let count = (self.count + changes.added).saturating_sub(changes.removed);
         // A log that already has more groups than the limit may keep them, but may not gain more.
         if count > self.groups_max.max(self.count) {

@@ -195,7 +195,7 @@ impl Batch {
     #[inline]
     pub(crate) fn has_deferred(&self) -> bool {
         let is_deferred = |effect: &Effect| matches!(effect.change, Change::Deferred(_));
-        self.added_bytes > 0 && self.effects.as_slice().iter().any(is_deferred)
+        self.effects.as_slice().iter().any(is_deferred)
     }
 
     fn defer(&mut self, group: GroupNo, op: DeferredOp) {
@@ -302,11 +302,15 @@ impl Batch {
     /// |---|---|
     /// | has the snapshot's last entry | begins after that entry, and keeps the later ones |
     /// | has another term at that index, or ends before it | is empty, and continues after the snapshot |
-    /// | already begins after the snapshot | keeps all its entries |
+    /// | begins directly after that entry | keeps all its entries |
+    /// | begins later | is unchanged |
     ///
-    /// In the first two cases, a lower commit index is raised to the snapshot's index. The snapshot
-    /// becomes the group's snapshot note, unless the group has a newer one. An entry that was converted
-    /// without its term has the term 0, and matches every snapshot.
+    /// Except in the last case, the snapshot becomes the group's snapshot note, unless the group has a
+    /// newer one. If the start of the log moves and the group has a lower commit index, that is raised
+    /// to the snapshot's index. A commit index of `None` stays.
+    ///
+    /// The log does not check the snapshot against the commit index or against an earlier snapshot. An
+    /// entry that was converted without its term has the term 0, and matches every snapshot.
     ///
     /// With disk first, [`FastLog::submit`](crate::FastLog::submit) first waits until the group's
     /// earlier batches are written.
@@ -328,6 +332,10 @@ impl Batch {
     /// Removes all entries, the compaction and the snapshot note, so that the next entry may have any
     /// index. The group keeps its number, its name, its HardState and its stable keys. If you store a
     /// commit index, lower it in the same batch, or `raftlog verify` reports lost committed entries.
+    ///
+    /// Until the group's older segments are purged, a purge may write the state of all groups as one
+    /// batch. Release 0.8.0 and earlier can read the log, but must not write to it: convert it with
+    /// `raftlog migrate --to fastlog` before a downgrade.
     ///
     /// With disk first, [`FastLog::submit`](crate::FastLog::submit) first waits until the group's
     /// earlier batches are written.
@@ -389,7 +397,8 @@ impl Batch {
     }
 
     /// Replaces the commit index, and keeps the term and vote of all batches that were accepted before
-    /// this one. `None` removes it. Alone in a batch that nobody waits for, this costs no sync.
+    /// this one. `None` removes it. Alone in a batch that nobody waits for, this is written with the
+    /// next flush, and needs a flush of its own only if the log stays idle for 100 ms.
     pub fn commit_index(&mut self, group: GroupNo, index: impl Into<Option<LogIndex>>) {
         self.added_bytes += RECORD_BYTES_MAX;
         self.effects.push(group, Change::SetCommit(index.into()));

@@ -218,7 +218,9 @@ fn a_snapshot_loses_no_entry_of_a_converted_log() {
         write_install(&log, group, index, 7);
         log.write(append_batch(group, &entries(111, 111, 7))).expect("written");
         log.write(batch_of(|batch| batch.truncate(group, LogIndex(111)))).expect("written");
-        assert_eq!(stored_state(&fs, log, group).bounds, kept);
+        let state = stored_state(&fs, log, group);
+        assert_eq!(state.bounds, kept);
+        assert_eq!(state.snapshot.is_some(), index >= 100, "no note before a hole");
     }
 }
 
@@ -271,6 +273,41 @@ fn a_cleared_group_keeps_its_number_its_hard_state_and_its_keys() {
 }
 
 #[test]
+fn a_clear_alone_keeps_term_and_vote() {
+    let (fs, log, group) = ten(&options());
+    write_install(&log, group, 3, 4);
+    log.write(batch_of(|batch| batch.clear(group))).expect("written");
+    assert_eq!(stored_state(&fs, log, group).hard, hard(4, 1, 3));
+}
+
+#[test]
+fn a_commit_index_does_not_store_a_vote_whose_write_has_failed() {
+    let (fs, log, group) = ten(&options());
+    fs.set_faults(FaultPlan::new().at(fs.calls(), Fault::Fails(DiskRefusal::Eio)));
+    let vote = batch_of(|batch| batch.term_and_vote(group, Term(5), None).expect("fits"));
+    assert!(matches!(log.write(vote), Err(Error::Io(_))));
+    log.write(batch_of(|batch| batch.commit_index(group, LogIndex(9)))).expect("written");
+    assert_eq!(stored_state(&fs, log, group).hard, hard(4, 1, 9));
+}
+
+#[test]
+fn a_repeated_vote_waits_for_the_sync_of_the_first() {
+    let (_fs, log, group) = ten(&Options { level: Some(Durability::Mid), ..options() });
+    let vote = || batch_of(|batch| batch.term_and_vote(group, Term(5), None).expect("fits"));
+    let _first = log.submit(vote()).expect("accepted");
+    assert_eq!(log.submit(vote()).expect("accepted").ack(), Ack::Durable);
+}
+
+#[test]
+fn a_snapshot_does_not_wait_for_a_queued_commit_index() {
+    let (fs, log, group) = ten(&options());
+    let _queued = log.submit(batch_of(|batch| batch.commit_index(group, LogIndex(9))));
+    let accepted = log.try_submit(batch_of(|batch| install(batch, group, 6, 4))).expect("valid");
+    assert!(accepted.is_ok());
+    assert_eq!(stored_state(&fs, log, group).hard, hard(4, 1, 9));
+}
+
+#[test]
 fn a_reader_does_not_continue_with_the_entries_after_a_clear() {
     let (_fs, log, group) = fresh(&options());
     let large = |index, term| append_batch(group, &[entry(index, term, 5000)]);
@@ -280,7 +317,11 @@ fn a_reader_does_not_continue_with_the_entries_after_a_clear() {
     log.write(compacted(group, 1, 1)).expect("written");
     let mut reader = log.entries(group, IndexRange::ALL);
     assert_eq!(reader.next().expect("an entry").expect("reads").entry.term, Term(1));
+    let old_span = log.core.state().tables.span(group, LogIndex(3)).expect("an entry");
     log.write(batch_of(|batch| batch.clear(group))).expect("written");
+    let state = log.core.state();
+    assert!(state.tables.group(group).expect("a group").was_replaced(LogIndex(3), &old_span));
+    drop(state);
     for index in 1..=9 {
         log.write(large(index, 2)).expect("written");
     }

@@ -179,7 +179,10 @@ impl GroupContents {
                 if state.compacted.is_none_or(|compacted| compacted.index < snapshot.index) {
                     start_after(state, snapshot);
                 }
-                if state.snapshot.as_ref().is_none_or(|known| known.index <= snapshot.index) {
+                let is_at_start = state.compacted.is_some_and(|last| last.index == snapshot.index);
+                let has_newer_note =
+                    state.snapshot.as_ref().is_some_and(|known| known.index > snapshot.index);
+                if is_at_start && !has_newer_note {
                     state.snapshot = Some(snapshot.clone());
                 }
             }

@@ -1,7 +1,7 @@
 //! The operations whose records depend on the entries or the keys that their group has when the log
 //! accepts them.
 
-use super::{AppliedAndSynced, Batch, Change, RECORD_BYTES_MAX};
+use super::{AppliedAndSynced, Batch, Change};
 use crate::error::Refusal;
 use crate::format::{GroupNo, Payload};
 use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, SnapshotNote, StableMap, Term};
@@ -35,7 +35,9 @@ impl Batch {
         let mut batch = Batch::new();
         let newer_note = state.snapshot.as_ref().filter(|known| known.index > snapshot.index);
         if begins_after(state, snapshot.index) {
-            if newer_note.is_none() {
+            // If the log begins even later, the note would claim that the entries in between are lost.
+            let is_at_start = state.compacted.is_some_and(|last| last.index == snapshot.index);
+            if is_at_start && newer_note.is_none() {
                 batch.snapshot_note(group, snapshot)?;
             }
             return Ok(batch);
@@ -71,7 +73,6 @@ impl Batch {
             batch.payload.stable_put(group, key, value)?;
         }
         batch.effects.push(group, Change::Clear);
-        batch.added_bytes = RECORD_BYTES_MAX;
         Ok(batch)
     }
 }

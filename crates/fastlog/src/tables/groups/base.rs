@@ -33,7 +33,7 @@ pub(super) struct LatestBase {
     /// The groups from before a gap that the parts have not named yet. The last part removes them.
     unconfirmed: BTreeSet<GroupNo>,
     /// The group that was last taken from `unconfirmed`.
-    cleared: Option<ClearedGroup>,
+    reset: Option<ResetGroup>,
     /// A compaction that is applied together with the bounds of its group, which follow it.
     deferred_compaction: Option<Compaction>,
 }
@@ -52,9 +52,9 @@ enum BaseProgress {
     Adding { completes: bool },
 }
 
-/// What a group had before a part of a base cleared it. It is restored if damage interrupts the
+/// What a group had before a part of a base reset it. It is restored if damage interrupts the
 /// base.
-struct ClearedGroup {
+struct ResetGroup {
     number: GroupNo,
     hard: HardState,
     stable: Arc<StableMap>,
@@ -73,7 +73,7 @@ impl LatestBase {
             oldest_needed: SegmentNo(0),
             is_valid: true,
             unconfirmed: BTreeSet::new(),
-            cleared: None,
+            reset: None,
             deferred_compaction: None,
         }
     }
@@ -95,7 +95,7 @@ impl LatestBase {
         self.deferred_compaction = Some(Compaction { group, through });
     }
 
-    /// If a part of a base has named an unconfirmed group, marks the group as confirmed, and clears
+    /// If a part of a base has named an unconfirmed group, marks the group as confirmed, and resets
     /// its hard state and keys. The parts only add, and the records that removed keys may have been
     /// in a gap.
     pub(super) fn confirm_group(&mut self, number: GroupNo, group: &mut Group) {
@@ -104,7 +104,7 @@ impl LatestBase {
             let hard = take(&mut group.hard);
             let stable = take(&mut group.stable);
             group.stable_bytes = 0;
-            self.cleared = Some(ClearedGroup { number, hard, stable });
+            self.reset = Some(ResetGroup { number, hard, stable });
         }
     }
 }
@@ -168,6 +168,7 @@ impl Tables {
     /// `bounds`. In a base that is a single batch, this is the last record for that group.
     pub(super) fn apply_bounds(
         &mut self,
+        segment: SegmentNo,
         number: GroupNo,
         bounds: Option<IndexRange>,
     ) -> Result<(), ApplyError> {
@@ -181,7 +182,8 @@ impl Tables {
         };
         let group = self.groups.get_or_default(number);
         if let Some(previous) = previous {
-            group.was_cleared = previous.was_cleared || group.was_cleared_since(&previous);
+            let shows_clear = group.was_cleared_since(&previous);
+            group.cleared_by = if shows_clear { Some(segment) } else { previous.cleared_by };
             // A base has no entries, so they come from the group that it replaces.
             group.entries = previous.entries;
             group.bounds = previous.bounds;
@@ -233,7 +235,7 @@ impl Tables {
             _ => return,
         }
         self.is_complete |= self.base.is_valid;
-        self.base.cleared = None;
+        self.base.reset = None;
     }
 
     /// Stops treating missing records as errors. If a base is being applied, its remaining records
@@ -243,8 +245,8 @@ impl Tables {
         self.has_skipped_damage = true;
         self.base.parts = 0;
         self.base.deferred_compaction = None;
-        if let Some(cleared) = self.base.cleared.take() {
-            self.restore_cleared_group(cleared);
+        if let Some(reset) = self.base.reset.take() {
+            self.restore_reset_group(reset);
         }
         let progress = replace(&mut self.base.progress, BaseProgress::None);
         if let BaseProgress::Replacing(previous_groups) = progress {
@@ -253,12 +255,12 @@ impl Tables {
     }
 
     /// Restores the hard state and those keys that the parts of the base have not set again.
-    fn restore_cleared_group(&mut self, cleared: ClearedGroup) {
-        let Some(group) = self.groups.get_mut(cleared.number) else { return };
+    fn restore_reset_group(&mut self, reset: ResetGroup) {
+        let Some(group) = self.groups.get_mut(reset.number) else { return };
         if group.hard == HardState::default() {
-            group.hard = cleared.hard;
+            group.hard = reset.hard;
         }
-        for (key, value) in cleared.stable.iter() {
+        for (key, value) in reset.stable.iter() {
             if !group.has_key(key) {
                 group.set_stable(key, Some(value.clone()));
             }

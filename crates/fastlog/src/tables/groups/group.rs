@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::format::{FramePlace, Op};
+use crate::format::{FramePlace, Op, SegmentNo};
 use crate::tables::base_bytes::key_bytes;
 use crate::tables::index::{EntryIndex, Span};
 use raftlog_model::{
@@ -43,8 +43,9 @@ pub(crate) struct Group {
     truncations: Vec<Truncation>,
     /// Whether entries of this group were copied forward.
     pub(super) has_copies: bool,
-    /// Whether the files may have a compaction or a snapshot note from before the group was cleared.
-    pub(crate) was_cleared: bool,
+    /// If the group was cleared: the segment with the record that did so, or a later one. Earlier
+    /// segments may have a compaction or a snapshot note that the group no longer has.
+    pub(crate) cleared_by: Option<SegmentNo>,
 }
 
 /// A record that removed entries from the end of a group, or replaced them.
@@ -100,7 +101,7 @@ impl Group {
     /// not continue with the new ones.
     pub(super) fn mark_as_cleared(&mut self, frame: FramePlace) {
         self.truncations = vec![Truncation { frame, first_removed: LogIndex(0) }];
-        self.was_cleared = true;
+        self.cleared_by = Some(frame.segment);
     }
 
     /// Whether this group can only follow from `earlier` if it was cleared in between.

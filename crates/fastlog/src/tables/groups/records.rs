@@ -113,7 +113,7 @@ impl Tables {
                 self.remove_group(number);
                 self.last_removed = Some(number);
             }
-            Op::Bounds(bounds) => self.apply_bounds(number, bounds)?,
+            Op::Bounds(bounds) => self.apply_bounds(place.segment, number, bounds)?,
             Op::Compaction(through) if self.base_keeps_history() => {
                 self.base.defer_compaction(number, through);
             }

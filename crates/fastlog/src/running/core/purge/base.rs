@@ -6,7 +6,7 @@ use std::ops::Bound::{Included, Unbounded};
 
 use crate::error::Error;
 use crate::files::removed::Removed;
-use crate::format::{BasePart, FramePlace, GroupNo, Payload, TooLarge};
+use crate::format::{BasePart, FramePlace, GroupNo, Payload, SegmentNo, TooLarge};
 use crate::running::core::Core;
 use crate::tables::groups::Tables;
 use crate::write::reserve::Claim;
@@ -68,7 +68,9 @@ fn needs_parts(tables: &Tables, removed: &Removed, step_bytes: usize) -> bool {
     if tables.state_bytes <= step_bytes as u64 {
         return false;
     }
-    removed.gaps.is_empty() || !tables.groups.values().any(|group| group.was_cleared)
+    let keeps_older_records = |cleared_by: SegmentNo| removed.oldest < cleared_by;
+    let mut clears = tables.groups.values().filter_map(|group| group.cleared_by);
+    removed.gaps.is_empty() || !clears.any(keeps_older_records)
 }
 
 fn add_whole_base(base: &mut Payload, tables: &Tables, removed: &Removed) -> Result<(), TooLarge> {
