@@ -48,10 +48,10 @@ fn a_case_with_a_device_fault_can_be_replayed_and_kept_as_files() {
     let temp = tempfile::tempdir().expect("a directory");
     let mode = "--durability 1 --strategy disk-first --flush immediate --steps 16";
     for (case, flags, fault, verify_exit) in [
-        ("7f3a+sync-eio@40:27:0", "", "sync fails, reads return what was written, call 40", 0),
-        ("7f3a+write-enospc@41:33", "", "write fails in the middle (ENOSPC), call 41", 0),
-        ("7f3a+read-eio@3:59", "", "read fails during recovery, read 3", 0),
-        ("7f3a+damage@60:62:0", "--profile drop", "damage at rest", 1),
+        ("7f3a+sync-eio@33:21:0", "", "sync fails, reads return what was written, call 33", 0),
+        ("7f3a+write-enospc@34:25", "", "write fails in the middle (ENOSPC), call 34", 0),
+        ("7f3a+read-eio@3:45", "", "read fails during recovery, read 3", 0),
+        ("7f3a+damage@50:51:0", "--profile drop", "damage at rest", 1),
     ] {
         let dir = temp.path().join(case);
         let dir = dir.to_str().expect("UTF-8");
@@ -157,7 +157,7 @@ fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
     for image in 0..images {
         let dir = temp.path().join(image.to_string());
         let dir = dir.to_str().expect("UTF-8");
-        let value = json(&format!("simulate --replay 7f3a:68:{image} {flags} --keep {dir}"), 0);
+        let value = json(&format!("simulate --replay 7f3a:74:{image} {flags} --keep {dir}"), 0);
         let verdict = value["result"]["replayed"]["verdict"].as_str().expect("a verdict");
         let (inspected, verified, codes) = inspect_and_verify(dir);
         let is_torn = verdict.starts_with("torn tail truncated");
@@ -174,7 +174,7 @@ fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
         }
         let is_reported_as_damage = codes.contains("R115") || codes.contains("R116");
         assert!(!is_reported_as_damage, "{verdict}: {codes:?}");
-        let (code, _, _) = run(&format!("simulate --replay 7f3a:68:{image} {flags} --keep {dir}"));
+        let (code, _, _) = run(&format!("simulate --replay 7f3a:74:{image} {flags} --keep {dir}"));
         assert_eq!(code, 12, "an existing directory is not changed");
     }
     assert!(torn > 0, "no torn tail in {images} images");
