@@ -3,6 +3,7 @@
 
 mod adapter;
 mod copied_log;
+mod exact_values;
 mod failed_reads;
 mod field;
 mod guessed_codec;

@@ -157,13 +157,14 @@ async fn truncate_conflict<T: Calls<S>, K: Codec, S>(
     // The purge mark of the FastLog is the earliest possible conflict, and a truncation needs the id before it.
     let mut stored = to.rows_from::<K>(first.saturating_sub(2));
     let conflict = loop {
-        let Some((id, row)) = stored.next().await? else { return Ok(last) };
+        let Some((entry, _)) = stored.next().await? else { return Ok(last) };
+        let id = T::log_id_of(&entry);
         let index = index_of::<T>(&id);
         let matches = match index.saturating_add(1).cmp(&first) {
             Ordering::Less => true,
             Ordering::Equal => ends.0.as_ref() == Some(&id),
             Ordering::Greater => match wanted.next().await? {
-                Some(wanted) => wanted.is_preserved_in::<T, K>(group, &row)?,
+                Some(wanted) => wanted.is_copy_of::<T, K>(group, &entry)?,
                 None => false,
             },
         };
@@ -223,14 +224,15 @@ pub(crate) async fn copy_in<T: Calls<S> + Calls<A>, K: Codec, S, A>(
 }
 
 /// Makes the program's store `to`, which is empty or an earlier state of the FastLog `from`, equal to it. The
-/// store gets the calls that openraft makes on a follower, because it may refuse any others.
+/// store gets the calls that openraft makes on a follower, because it may refuse any others. Returns the
+/// index from which it has appended entries.
 pub(crate) async fn catch_up<T: Calls<S>, K: Codec, S>(
     from: Outline<T>,
     group: &Group,
     mut to: Side<'_, T, S>,
     hook: &mut impl BeforePurge<S, T::LogId>,
     progress: &mut Progress,
-) -> Result<(), Error> {
+) -> Result<u64, Error> {
     to.take_vote(from.vote).await?;
     let kept = truncate_conflict::<T, K, S>(group, &from.ends, &mut to, progress).await?;
     let next = after::<T>(&kept);
@@ -251,14 +253,23 @@ pub(crate) async fn catch_up<T: Calls<S>, K: Codec, S>(
     if let Some(last) = purge {
         to.purge(last, hook).await?;
     }
-    Ok(())
+    Ok(next)
 }
 
 /// Which of the two logs is the copy of the other.
 pub(crate) enum Direction {
     /// With the digest of the entries, if this run has copied them.
     Import(Option<Box<RowDigest>>),
-    Export,
+    /// With the index from which this run has appended entries to the store.
+    Export(Option<u64>),
+}
+
+/// How a copy differs from its original.
+pub(crate) enum Difference {
+    /// In this part of the log.
+    In(String),
+    /// The codec does not preserve the value of the entry with this index.
+    LostByCodec(u64),
 }
 
 /// The first thing in which the program's store `own` differs from the FastLog with this outline and `group`.
@@ -268,13 +279,13 @@ pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
     group: &Group,
     direction: Direction,
     progress: &mut Progress,
-) -> Result<Option<String>, Error> {
+) -> Result<Option<Difference>, Error> {
     let has_same_vote = match direction {
         Direction::Import(_) => is_copy_of_vote::<T>(own.outline.vote.take(), fastlog.vote),
-        Direction::Export => is_copy_of_vote::<T>(fastlog.vote, own.outline.vote.take()),
+        Direction::Export(_) => is_copy_of_vote::<T>(fastlog.vote, own.outline.vote.take()),
     };
     if !has_same_vote {
-        return Ok(Some("the vote".to_owned()));
+        return Ok(Some(Difference::In("the vote".to_owned())));
     }
     // Without entries after the purge mark, a store may name the mark as its last entry, none, or one
     // that an interrupted purge has left. openraft starts on all of these.
@@ -282,13 +293,18 @@ pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
     let has_entries = !own.indexes().is_empty() || !range.is_empty();
     let Outline { ends, committed, .. } = &own.outline;
     if ends.0 != fastlog.ends.0 || (has_entries && ends.1 != fastlog.ends.1) {
-        return Ok(Some("the last purged or the last entry".to_owned()));
+        return Ok(Some(Difference::In("the last purged or the last entry".to_owned())));
     }
     // openraft lets a store do without the commit index.
     if committed.is_some() && fastlog.committed.is_some() && *committed != fastlog.committed {
-        return Ok(Some("the committed entry".to_owned()));
+        return Ok(Some(Difference::In("the committed entry".to_owned())));
     }
-    let is_export = matches!(direction, Direction::Export);
+    let is_import = matches!(direction, Direction::Import(_));
+    // Before this index, the store has the originals of the FastLog's entries.
+    let originals_end = match direction {
+        Direction::Import(_) => 0,
+        Direction::Export(appended_from) => appended_from.unwrap_or(u64::MAX),
+    };
     if let Direction::Import(Some(digest)) = direction {
         let copy = group.clone();
         let mut progress = progress.clone();
@@ -300,16 +316,22 @@ pub(crate) async fn difference<T: Calls<S>, K: Codec, S>(
     let last_index = range.end.saturating_sub(1);
     let mut ours = FastLogRows::new(group, range);
     let mut theirs = own.rows_from::<K>(0);
-    while let Some((id, row)) = theirs.next().await? {
-        let index = index_of::<T>(&id);
-        // The program will read the copy. After an export, `row` is already what it reads.
-        let is_equal = match ours.next().await? {
-            Some(original) if is_export => original.is_preserved_in::<T, K>(group, &row)?,
-            Some(copy) => copy.is_read_as::<T, K>(group, &row)?,
-            None => false,
+    while let Some((entry, _)) = theirs.next().await? {
+        let index = index_of::<T>(&T::log_id_of(&entry));
+        let differing = || Some(Difference::In(format!("entry {index}")));
+        let Some(row) = ours.next().await? else { return Ok(differing()) };
+        let is_equal = if index < originals_end {
+            row.is_copy_of::<T, K>(group, &entry)?
+        } else {
+            row.is_read_as::<T, K>(group, &entry)?
         };
         if !is_equal {
-            return Ok(Some(format!("entry {index}")));
+            let is_lost_by_codec = is_import && row.is_copy_of::<T, K>(group, &entry)?;
+            return Ok(if is_lost_by_codec {
+                Some(Difference::LostByCodec(index))
+            } else {
+                differing()
+            });
         }
         progress.reach(index, last_index);
     }

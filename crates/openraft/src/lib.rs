@@ -7,6 +7,8 @@ mod adaptor;
 mod catch_up;
 mod codec;
 #[cfg(any(feature = "lean-v0_9", feature = "lean-v0_10"))]
+mod exact;
+#[cfg(any(feature = "lean-v0_9", feature = "lean-v0_10"))]
 mod rows;
 #[cfg(any(feature = "lean-v0_9", feature = "lean-v0_10"))]
 mod store;

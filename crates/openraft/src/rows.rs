@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::catch_up::{Calls, failed};
+use crate::exact::{Sequences, form_of};
 use crate::store::{admit, decode_entry, encode_entry, indexes, read_from_disk};
 use crate::threads::{Task, unblock};
 use crate::types::Types;
@@ -30,23 +31,16 @@ pub(crate) fn index_of<T: Types>(id: &T::LogId) -> u64 {
     T::plain(id).index.0
 }
 
-/// Whether two encodings are of the same entry. A hash map in an entry has its items in any order, so the
-/// encodings of such an entry only have to have the same log id, and to consist of the same bytes.
-fn is_same<T: Types, K: Codec>(one: &[u8], other: &[u8]) -> bool {
-    /// The chance that two items come out in the same order this many times is negligible.
-    const TRIES: usize = 40;
-    if one == other {
-        return true;
-    }
-    let again = || K::encode(&K::decode::<T::Entry>(one).ok()?).ok();
-    let has_no_order = (0..TRIES).any(|_| again().is_some_and(|again| again != one));
-    let sorted = |row: &[u8]| {
-        let mut bytes = row.to_vec();
-        bytes.sort_unstable();
-        bytes
-    };
-    let log_id = |row: &[u8]| K::decode::<T::Entry>(row).ok().map(|entry| T::log_id_of(&entry));
-    has_no_order && sorted(one) == sorted(other) && log_id(one) == log_id(other)
+/// The form in which `entry` is compared.
+fn exact_form<T: Types>(entry: &T::Entry, sequences: Sequences) -> Result<Vec<u8>, String> {
+    form_of(entry, sequences).map_err(|why| {
+        format!("cannot serialize entry {}: {why}", index_of::<T>(&T::log_id_of(entry)))
+    })
+}
+
+/// `entry` as the program would read it from a FastLog. `None` if the codec cannot write or read it.
+fn read_back<T: Types, K: Codec>(entry: &T::Entry) -> Option<T::Entry> {
+    K::decode(&K::encode(entry).ok()?).ok()
 }
 
 /// Refuses the indexes that a read of `asked` has `found`, unless they are its beginning.
@@ -90,6 +84,13 @@ impl PackedRows {
     }
 }
 
+/// Entries of the program's store.
+struct OwnBatch {
+    rows: PackedRows,
+    /// The exact form of each entry, as the store has returned it.
+    forms: PackedRows,
+}
+
 /// A cursor over the entries in the program's store.
 pub(crate) struct OwnRows<'s, T: Types, K, S> {
     store: &'s mut S,
@@ -107,14 +108,16 @@ impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
         OwnRows { store, path, unread, buffer, read_entries: 2, codec: PhantomData }
     }
 
-    pub(crate) async fn next(&mut self) -> Result<Option<(T::LogId, Vec<u8>)>, Error> {
+    /// The next entry as the store has returned it, and its exact form.
+    pub(crate) async fn next(&mut self) -> Result<Option<(T::Entry, Vec<u8>)>, Error> {
         if self.buffer.len() == 0 && !self.unread.is_empty() {
             self.fill().await.map_err(failed(self.path, "read entries"))?;
         }
         let Some(entry) = self.buffer.next() else { return Ok(None) };
-        let row = encode_entry::<T, K>(&entry).map_err(failed(self.path, "read entries"))?;
-        self.read_entries = (BATCH_BYTES / row.len().max(1)).clamp(1, READ_ENTRIES_MAX);
-        Ok(Some((T::log_id_of(&entry), row)))
+        let form = exact_form::<T>(&entry, Sequences::InOrder);
+        let form = form.map_err(failed(self.path, "read entries"))?;
+        self.read_entries = (BATCH_BYTES / form.len().max(1)).clamp(1, READ_ENTRIES_MAX);
+        Ok(Some((entry, form)))
     }
 
     async fn fill(&mut self) -> Result<(), String> {
@@ -133,13 +136,17 @@ impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
     }
 
     /// Empty at the end of the log.
-    async fn next_batch(&mut self) -> Result<PackedRows, Error> {
-        let mut batch = PackedRows::default();
-        while batch.bytes.len() < BATCH_BYTES && batch.places.len() < BATCH_ENTRIES_MAX {
-            let Some((id, row)) = self.next().await? else { break };
-            batch.push(T::plain(&id), &row);
+    async fn next_batch(&mut self) -> Result<OwnBatch, Error> {
+        let mut rows = PackedRows::default();
+        let mut forms = PackedRows::default();
+        while rows.bytes.len() < BATCH_BYTES && rows.places.len() < BATCH_ENTRIES_MAX {
+            let Some((entry, form)) = self.next().await? else { break };
+            let row = encode_entry::<T, K>(&entry).map_err(failed(self.path, "read entries"))?;
+            let id = T::plain(&T::log_id_of(&entry));
+            rows.push(id, &row);
+            forms.push(id, &form);
         }
-        Ok(batch)
+        Ok(OwnBatch { rows, forms })
     }
 
     /// Appends the remaining entries to the FastLog `group`, and waits until they are written. Returns their
@@ -155,9 +162,9 @@ impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
         let mut are_read_back = true;
         let mut batch = self.next_batch().await?;
         let mut previous: Option<Ticket> = None;
-        while let Some((last, _)) = batch.places.last() {
+        while let Some((last, _)) = batch.rows.places.last() {
             progress.reach(last.index.0, last_index);
-            batch.iter().for_each(|(id, row)| digest.add(id, row));
+            batch.rows.iter().for_each(|(id, row)| digest.add(id, row));
             let target = group.clone();
             let submitting = unblock(move || submit::<T, K>(&target, &batch));
             let next = self.next_batch().await;
@@ -174,16 +181,17 @@ impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
 
 struct Submitted {
     ticket: Ticket,
-    /// Whether each row decodes to an entry with the same encoding.
+    /// Whether each row decodes to the entry that the store has returned.
     is_read_back: bool,
 }
 
-fn submit<T: Types, K: Codec>(group: &Group, rows: &PackedRows) -> Result<Submitted, Error> {
+fn submit<T: Types, K: Codec>(group: &Group, own: &OwnBatch) -> Result<Submitted, Error> {
+    let OwnBatch { rows, forms } = own;
     let mut is_read_back = true;
-    for (id, row) in rows.iter() {
+    for ((id, row), (_, form)) in rows.iter().zip(forms.iter()) {
         let entry = admit::<T, K>(group, id.index, row, |found| T::plain(found) == id)?;
         is_read_back =
-            is_read_back && K::encode(&entry).is_ok_and(|again| is_same::<T, K>(&again, row));
+            is_read_back && form_of(&entry, Sequences::InOrder).is_ok_and(|found| found == form);
     }
     let mut batch = Batch::new();
     group.append(&mut batch, rows.iter().map(|(id, row)| (id, row.to_vec())).collect())?;
@@ -211,25 +219,49 @@ impl Row<'_> {
         entry.map_err(failed(group.path(), "read entries"))
     }
 
-    /// Whether the program reads this row as the entry whose encoding is `own`. Equal bytes do not show that,
-    /// because a codec may write a field that it does not read back.
+    /// Whether the program reads this row as the entry `own`.
     pub(crate) fn is_read_as<T: Types, K: Codec>(
         &self,
         group: &Group,
-        own: &[u8],
+        own: &T::Entry,
     ) -> Result<bool, Error> {
+        /// The chance that two items come out in the same order this many times is negligible.
+        const TRIES: usize = 40;
+        let form = |entry: &T::Entry, sequences| {
+            exact_form::<T>(entry, sequences).map_err(failed(group.path(), "read entries"))
+        };
         let entry = self.decode::<T, K>(group)?;
-        let again = encode_entry::<T, K>(&entry).map_err(failed(group.path(), "read entries"))?;
-        Ok(is_same::<T, K>(&again, own))
+        let in_order = form(&entry, Sequences::InOrder)?;
+        if in_order == form(own, Sequences::InOrder)? {
+            return Ok(true);
+        }
+        if form(&entry, Sequences::InAnyOrder)? != form(own, Sequences::InAnyOrder)? {
+            return Ok(false);
+        }
+        // A type may write its hash map as an ordinary list. The order of that list means nothing if it
+        // changes from one read of this row to the next.
+        for _ in 0..TRIES {
+            if form(&self.decode::<T, K>(group)?, Sequences::InOrder)? != in_order {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
-    /// Whether the entry whose encoding is `own` has all that this row holds for the program.
-    pub(crate) fn is_preserved_in<T: Types, K: Codec>(
+    /// Whether `own` is this entry, or the original from which an import has made it. Releases up to 0.8.0
+    /// imported values that the codec changes. The store then has the value that the other nodes have
+    /// applied, and must keep it.
+    pub(crate) fn is_copy_of<T: Types, K: Codec>(
         &self,
         group: &Group,
-        own: &[u8],
+        own: &T::Entry,
     ) -> Result<bool, Error> {
-        Ok(self.bytes == own || self.is_read_as::<T, K>(group, own)?)
+        let has_same_bytes = K::encode(own).is_ok_and(|row| row == self.bytes);
+        if has_same_bytes || self.is_read_as::<T, K>(group, own)? {
+            return Ok(true);
+        }
+        let Some(imported) = read_back::<T, K>(own) else { return Ok(false) };
+        self.is_read_as::<T, K>(group, &imported)
     }
 }
 

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::catch_up::{
-    BeforePurge, Calls, Direction, NoHook, Side, catch_up, copy_in, difference, failed,
+    BeforePurge, Calls, Difference, Direction, NoHook, Side, catch_up, copy_in, difference, failed,
 };
 use crate::threads::unblock;
 use crate::{Builder, Codec, Error};
 use raftlog_embed::{Adapter, Export, Import, Work};
 use raftlog_model::GroupId;
+use raftlog_store_core::codec::Encoding;
 
 /// The hook of an export for which the program has given none.
 pub(crate) const WITHOUT_SNAPSHOT: NoHook = NoHook {
@@ -20,6 +21,35 @@ pub(crate) const WITHOUT_SNAPSHOT: NoHook = NoHook {
 
 fn in_group(id: &GroupId, difference: &str) -> String {
     id.name().map_or(difference.to_owned(), |name| format!("{difference} of the group {name:?}"))
+}
+
+/// The error for the copy of the group `id`, whose original or copy is in the program's `store`. `differ`
+/// makes the usual error.
+fn not_equal<K: Codec>(
+    store: &Path,
+    id: &GroupId,
+    difference: Difference,
+    differ: impl FnOnce(&str) -> Error,
+) -> Error {
+    let index = match difference {
+        Difference::In(part) => return differ(&in_group(id, &part)),
+        Difference::LostByCodec(index) => index,
+    };
+    let hint = match K::ENCODING {
+        Some(Encoding::Json) => {
+            " JSON reads `Some(None)`, and NaN or an infinite number in an `Option`, as `None`."
+        }
+        Some(Encoding::Msgpack) => " MessagePack reads `Some(None)` as `None`.",
+        _ => "",
+    };
+    let what = format!(
+        "{} would change in the codec {}, so this node would apply another command than its \
+         peers.{hint} The log is unchanged. Import it with the codec of the old store, and check \
+         that your types read every field that they write",
+        in_group(id, &format!("entry {index}")),
+        K::NAME
+    );
+    Error::Import { path: store.to_owned(), what }
 }
 
 /// A log store on FastLog.
@@ -73,7 +103,7 @@ where
                 let direction = Direction::Import(digests.remove(id));
                 let found = difference::<T, K, S>(own, copy, &group, direction, &mut progress);
                 if let Some(found) = found.await? {
-                    return Err(import.differ(&in_group(id, &found)));
+                    return Err(not_equal::<K>(source, id, found, |part| import.differ(part)));
                 }
             }
             close(stores).await?;
@@ -107,6 +137,7 @@ where
         drop(open(path.to_owned(), names.clone()).await.map_err(failed(path, "open the store"))?);
     }
     let mut progress = export.progress();
+    let mut appended_from = BTreeMap::new();
     // The store is opened again for the comparison, so that it answers from its files.
     for &work in export.work().steps() {
         export = unblock(move || export.prepare(work).map(|()| export)).await?;
@@ -129,13 +160,14 @@ where
             if work == Work::Copy {
                 let copied =
                     catch_up::<T, K, S>(fastlog, &group, own, &mut hook, &mut progress).await;
-                copied.map_err(|error| export.with_way_out(error))?;
+                appended_from
+                    .insert(id.clone(), copied.map_err(|error| export.with_way_out(error))?);
                 continue;
             }
-            let found =
-                difference::<T, K, S>(own, fastlog, &group, Direction::Export, &mut progress);
+            let direction = Direction::Export(appended_from.remove(id));
+            let found = difference::<T, K, S>(own, fastlog, &group, direction, &mut progress);
             if let Some(found) = found.await? {
-                return Err(export.differ(&in_group(id, &found)));
+                return Err(not_equal::<K>(target, id, found, |part| export.differ(part)));
             }
         }
     }
