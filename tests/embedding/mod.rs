@@ -13,6 +13,7 @@ mod keys;
 mod libraries;
 mod own_raft;
 mod own_records;
+mod own_snapshot;
 mod own_store;
 mod purged_by_snapshot;
 mod purged_members;

@@ -2,6 +2,7 @@
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 
 mod beside;
+mod own_snapshot;
 mod read;
 mod switch;
 mod write;

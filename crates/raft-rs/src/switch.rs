@@ -11,6 +11,7 @@ use raft::storage::MemStorage;
 use raft::{GetEntriesContext, Storage, StorageError};
 
 use crate::beside::beside;
+use crate::own_snapshot::{OwnSnapshot, await_snapshots};
 use crate::{Builder, Error, Groups, LogStore, Record, log_id};
 use raftlog_embed::{Export, Import, Progress, RowDigest, Work};
 use raftlog_fastlog::policy::Ack;
@@ -129,19 +130,6 @@ impl Outline {
     }
 }
 
-/// The snapshot that a store would send. One without data is of no use to a follower.
-fn snapshot_of(store: &impl Storage, outline: &Outline) -> raft::Result<Option<Snapshot>> {
-    if outline.hard.commit == 0 && outline.base() == 0 {
-        return Ok(None);
-    }
-    match store.snapshot(0, 0) {
-        Err(raft::Error::Store(StorageError::SnapshotTemporarilyUnavailable)) => Ok(None),
-        found => {
-            Ok(Some(found?).filter(|snapshot| !snapshot.is_empty() && !snapshot.data.is_empty()))
-        }
-    }
-}
-
 /// Reads the next entries of `left`, and takes them out of it. Returns none only if it is empty.
 fn next_entries(store: &impl Storage, left: &mut Range<u64>) -> raft::Result<Vec<Entry>> {
     if left.is_empty() {
@@ -201,9 +189,16 @@ fn submit(to: &LogStore, entries: &[Entry], digest: &mut RowDigest) -> Result<Ti
     Ok(to.group.engine().submit(batch)?)
 }
 
-/// Returns the digest of the copied entries.
+/// Adds the store's `snapshot`, if it has given one, to a `batch` of the new log.
+fn add_snapshot(to: &LogStore, batch: &mut Batch, snapshot: &OwnSnapshot) -> Result<(), Error> {
+    let Some(snapshot) = snapshot.found() else { return Ok(()) };
+    to.group.set_record(batch, Record::Snapshot, &to.encoded(snapshot)?)
+}
+
+/// Returns the digest of the copied entries. `snapshot` is the store's last answer.
 fn copy_in(
     (from, path): (&impl Storage, &Path),
+    snapshot: &mut OwnSnapshot,
     to: &LogStore,
     progress: &mut Progress,
 ) -> Result<RowDigest, Error> {
@@ -213,11 +208,7 @@ fn copy_in(
     if let Some(term) = outline.base_term.filter(|_| outline.base() > 0) {
         batch.start_after(group.number(), log_id(outline.base(), term));
     }
-    if let Some(snapshot) =
-        snapshot_of(from, &outline).map_err(failed(path, "read the snapshot"))?
-    {
-        group.set_record(&mut batch, Record::Snapshot, &to.encoded(&snapshot)?)?;
-    }
+    add_snapshot(to, &mut batch, snapshot)?;
     group.engine().write(batch)?;
     let mut batches = Batches::new(from, outline.indexes.clone());
     let mut read = || batches.next().map_err(failed(path, "read entries"));
@@ -232,6 +223,15 @@ fn copy_in(
         entries = next?;
     }
     previous.map(|ticket| ticket.wait_for(Ack::Written)).transpose()?;
+    // The store may have finished loading its snapshot meanwhile.
+    if snapshot.found().is_none() {
+        *snapshot = OwnSnapshot::of(from).map_err(failed(path, "read the snapshot"))?;
+        if snapshot.found().is_some() {
+            let mut batch = Batch::new();
+            add_snapshot(to, &mut batch, snapshot)?;
+            group.engine().write(batch)?;
+        }
+    }
     to.set_conf_state(&outline.members)?;
     to.set_hardstate(&outline.hard)?;
     Ok(digest)
@@ -344,7 +344,7 @@ fn catch_up(
     to.set_hardstate(&ours.hard).map_err(failed(path, "save the HardState"))?;
     let is_applied = restarts && stored.get_metadata().index == ours.base();
     // Some stores fail if they have no snapshot. The comparison reports an error that lasts.
-    let has_snapshot = || snapshot_of(to, &ours).is_ok_and(|it| it.as_ref() == Some(&stored));
+    let has_snapshot = || OwnSnapshot::of(to).is_ok_and(|own| own.found() == Some(&stored));
     if !stored.data.is_empty() && !is_applied && !has_snapshot() {
         to.save_snapshot(&stored).map_err(failed(path, "save the snapshot"))?;
     }
@@ -356,11 +356,12 @@ fn catch_up(
     to.set_hardstate(&ours.hard).map_err(failed(path, "save the HardState"))
 }
 
-/// The first thing in which the FastLog `log` differs from the program's store. `copied` is the digest of the
-/// store's entries, if this run has just read them.
+/// The first thing in which the FastLog `log` differs from the program's store, which has returned `snapshot`.
+/// `copied` is the digest of the store's entries, if this run has just read them.
 fn difference(
     log: &LogStore,
     (store, path): (&impl Storage, &Path),
+    snapshot: &OwnSnapshot,
     copied: Option<&RowDigest>,
     progress: &mut Progress,
 ) -> Result<Option<String>, Error> {
@@ -369,6 +370,13 @@ fn difference(
     let theirs = Outline::of(store).map_err(failed(path, "read the state"))?;
     // Like `MemStorage`, a store may forget the term before its first entry when it compacts.
     let forgets_term = theirs.base_term.is_none() && !theirs.indexes.is_empty();
+    let stored = log.stored_snapshot()?;
+    let index = |snapshot: &Snapshot| snapshot.get_metadata().index;
+    // Without that term, the FastLog uses a first entry that its snapshot covers as its base.
+    let hides_first = forgets_term
+        && ours.indexes == (theirs.indexes.start + 1..theirs.indexes.end)
+        && index(&stored) >= theirs.indexes.start
+        && copied.is_some();
     let [last, their_last] = [&ours, &theirs].map(|it| it.indexes.end - 1);
     let mut ends = format!(
         "the ends of the log (entries {} to {last} in the FastLog, {} to {their_last} in the store)",
@@ -380,20 +388,21 @@ fn difference(
     let checks = [
         (ours.hard == theirs.hard, "the HardState"),
         (ours.members == theirs.members, "the members"),
-        (ours.indexes == theirs.indexes, ends.as_str()),
+        (ours.indexes == theirs.indexes || hides_first, ends.as_str()),
         (ours.base_term == theirs.base_term || forgets_term, "the term before the first entry"),
     ];
     if let Some((_, what)) = checks.into_iter().find(|(is_same, _)| !is_same) {
         return Ok(Some(what.to_owned()));
     }
     // A store that builds its snapshots from the state machine returns a newer one, or none with data.
-    let stored = log.stored_snapshot()?;
-    let found = snapshot_of(store, &theirs).map_err(failed(path, "read the snapshot"))?;
-    let index = |snapshot: &Snapshot| snapshot.get_metadata().index;
-    if !stored.data.is_empty()
-        && found.is_some_and(|found| index(&found) <= index(&stored) && found != stored)
+    if let Some(found) = snapshot.found()
+        && *found != stored
     {
-        return Ok(Some("the snapshot".to_owned()));
+        let may_be_built = stored.data.is_empty() || index(found) > index(&stored);
+        // An import has copied the very snapshot that the store returned.
+        if copied.is_some() || !may_be_built {
+            return Ok(Some("the snapshot".to_owned()));
+        }
     }
     if let Some(digest) = copied
         && digest.matches(&log.group, progress).map_err(failed(own, "read entries"))?
@@ -408,6 +417,28 @@ fn in_group(id: &GroupId, difference: &str) -> String {
     id.name().map_or(difference.to_owned(), |name| format!("{difference} of the group {name:?}"))
 }
 
+/// Whether the log lacks its first entries, so that they cannot replace a snapshot.
+fn is_compacted(store: &impl Storage) -> bool {
+    store.first_index().is_ok_and(|first| first > 1)
+}
+
+/// Warns once that the snapshots of the groups `ids` have this `problem`.
+fn warn_of_snapshots(progress: &Progress, ids: &[&GroupId], problem: &str) {
+    let Some(first) = ids.first() else { return };
+    let mut subject = in_group(first, "the snapshot");
+    if ids.len() > 1 {
+        subject += &format!(" (one of {} such groups)", ids.len());
+    }
+    progress.warn(&format!("{subject} {problem}"));
+}
+
+/// Whether an import leaves the FastLog `copy` without a snapshot that the store has or may have, and that the
+/// entries cannot replace. `snapshot` is the store's last answer.
+fn may_lack_snapshot(copy: &LogStore, snapshot: &OwnSnapshot) -> Result<bool, Error> {
+    let has_none = copy.stored_snapshot()?.data.is_empty();
+    Ok(has_none && *snapshot != OwnSnapshot::Absent && is_compacted(copy))
+}
+
 fn import<S: Storage, E: Display>(
     builder: Builder<LogStore>,
     old: PathBuf,
@@ -419,24 +450,73 @@ fn import<S: Storage, E: Display>(
         let mut progress = import.progress();
         let logs = open(path.to_owned()).map_err(failed(path, "open the store"))?;
         let ids: Vec<GroupId> = logs.iter().map(|(id, _)| id.clone()).collect();
+        let groups = Vec::from_iter(logs.iter().map(|(_, log)| (log, is_compacted(log))));
+        let mut snapshots =
+            await_snapshots(&groups, &progress).map_err(failed(path, "read the snapshot"))?;
         let mut digests = BTreeMap::new();
+        let mut without_snapshot = Vec::new();
         // The copy is opened again for the comparison, so that it answers from its files.
         for &work in import.work().steps() {
             let copies = import.copies(&ids)?;
-            for ((id, log), copy) in logs.iter().zip(&copies) {
+            for (((id, log), copy), snapshot) in logs.iter().zip(&copies).zip(&mut snapshots) {
                 progress.begin(work, id);
                 if work == Work::Copy {
-                    digests.insert(id, copy_in((log, path), copy, &mut progress)?);
-                } else if let Some(found) =
-                    difference(copy, (log, path), digests.get(id), &mut progress)?
-                {
+                    digests.insert(id, copy_in((log, path), snapshot, copy, &mut progress)?);
+                    continue;
+                }
+                if snapshot.found().is_none() && is_compacted(log) {
+                    *snapshot = OwnSnapshot::of(log).map_err(failed(path, "read the snapshot"))?;
+                }
+                let found = difference(copy, (log, path), snapshot, digests.get(id), &mut progress);
+                if let Some(found) = found? {
                     return Err(import.differ(&in_group(id, &found)));
+                }
+                if may_lack_snapshot(copy, snapshot)? {
+                    without_snapshot.push(id);
                 }
             }
             copies.into_iter().next().map(LogStore::close).transpose()?;
         }
+        // A store that builds its snapshots on demand looks the same, so this is no refusal.
+        let problem = "was temporarily unavailable or is not in the FastLog, and the log is \
+            compacted. If the application rebuilds its state from that snapshot, roll back with \
+            `export_to`, and let `open` wait until the store has loaded it. If it builds snapshots \
+            on demand, use `with_snapshots`";
+        warn_of_snapshots(&progress, &without_snapshot, problem);
     }
     import.finish()
+}
+
+/// Fails unless each of the `stores` equals its group of the FastLog.
+fn compare_export<S: Storage>(
+    export: &Export<LogStore>,
+    groups: &[(GroupId, LogStore)],
+    stores: &[S],
+    progress: &mut Progress,
+) -> Result<(), Error> {
+    let path = export.store();
+    let mut expected = Vec::new();
+    for ((_, log), store) in groups.iter().zip(stores) {
+        let has_snapshot = !log.stored_snapshot()?.data.is_empty();
+        expected.push((store, has_snapshot));
+    }
+    let snapshots =
+        await_snapshots(&expected, progress).map_err(failed(path, "read the snapshot"))?;
+    let mut unchecked = Vec::new();
+    for (((id, log), (store, has_snapshot)), snapshot) in groups.iter().zip(expected).zip(snapshots)
+    {
+        progress.begin(Work::Compare, id);
+        if let Some(found) = difference(log, (store, path), &snapshot, None, progress)? {
+            return Err(export.differ(&in_group(id, &found)));
+        }
+        if has_snapshot && snapshot == OwnSnapshot::Unavailable {
+            unchecked.push(id);
+        }
+    }
+    let problem = "was not compared, because the store reports it as temporarily unavailable. \
+        Keep the exported FastLog until the application has started with its state";
+    warn_of_snapshots(progress, &unchecked, problem);
+    Ok(())
 }
 
 fn export<S: WritableStorage, E: Display>(
@@ -466,14 +546,14 @@ fn export<S: WritableStorage, E: Display>(
         if stores.len() != groups.len() {
             return Err(export.differ("the number of groups"));
         }
+        if work == Work::Compare {
+            compare_export(&export, &groups, &stores, &mut progress)?;
+            continue;
+        }
         for ((id, log), store) in groups.iter().zip(&mut stores) {
             progress.begin(work, id);
-            if work == Work::Copy {
-                catch_up(log, (store, path), &mut progress)
-                    .map_err(|error| export.with_way_out(error))?;
-            } else if let Some(found) = difference(log, (store, path), None, &mut progress)? {
-                return Err(export.differ(&in_group(id, &found)));
-            }
+            catch_up(log, (store, path), &mut progress)
+                .map_err(|error| export.with_way_out(error))?;
         }
     }
     export.finish()

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::import::Work;
+use crate::import::{Work, warn};
 use raftlog_model::GroupId;
 use raftlog_vfs::Clock;
 
@@ -14,7 +14,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The progress of one import or export, over all its steps and groups.
 #[derive(Clone)]
-#[cfg_attr(not(feature = "tracing"), expect(dead_code, reason = "only events read the fields"))]
+#[cfg_attr(not(feature = "tracing"), allow(dead_code, reason = "only events read the step"))]
 pub struct Progress {
     clock: Arc<dyn Clock>,
     /// The old store.
@@ -39,6 +39,16 @@ impl Progress {
     pub fn begin(&mut self, step: Work, group: &GroupId) {
         self.step = step;
         self.group.clone_from(group);
+    }
+
+    /// Gives the old store time to finish work of its own.
+    pub fn pause(&self, duration: Duration) {
+        self.clock.sleep(duration);
+    }
+
+    /// Tells the operator something about the old store that does not stop the move.
+    pub fn warn(&self, what: &str) {
+        warn(&self.path, what);
     }
 
     /// Says that the pass has reached `index`, and will end at `last_index`.
