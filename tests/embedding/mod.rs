@@ -26,6 +26,7 @@ mod stale_log;
 mod start_checks;
 mod tool;
 mod unconfirmed;
+mod undecoded_members;
 mod unreadable;
 mod without_adapter;
 mod young_nodes;

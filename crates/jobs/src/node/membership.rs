@@ -13,7 +13,7 @@ use crate::model::{
     SharedBytes, Suffrage,
 };
 use crate::node::Membership;
-use crate::store::embedded::Marks;
+use crate::store::embedded::{EntryForm, Marks};
 use crate::store::open::{memberships, profile};
 use crate::store::raft_engine::is_peer;
 use crate::store::redb::described::RecordedLayout;
@@ -122,11 +122,37 @@ impl MembershipEntries {
         }
     }
 
+    /// Whether an entry after the membership at `index` may be a membership that raftlog cannot decode.
+    fn may_be_replaced(
+        &self,
+        (store, group, dialect): EncodedLog<'_>,
+        state: &LogState,
+        index: LogIndex,
+    ) -> Result<bool, StoreError> {
+        if Marks::of(state).is_none() {
+            return Ok(false);
+        }
+        if self.full.last().is_some_and(|newest| *newest > index) {
+            return Ok(true);
+        }
+        let reader = MembershipReader::with_dialect(dialect, state);
+        let later = index.next().and_then(|next| IndexRange::new(next, IndexRange::ALL.last()));
+        let Some(later) = later.filter(|_| reader.has_whole_rows) else { return Ok(false) };
+        for located in store.entries(group, later)? {
+            match located {
+                Ok(located) if !reader.is_undecoded(&located.entry) => {}
+                Ok(_) | Err(StoreError::Fault(_)) => return Ok(true),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(false)
+    }
+
     /// The memberships of the log, newest first. `None` if a change cannot be applied, which leaves
     /// the current membership unknown.
     ///
     /// A full membership takes effect as soon as it is in the log. If the log has one, change
-    /// entries are ignored.
+    /// entries are ignored. In an application's log, it counts only if the later entries are decoded.
     ///
     /// A change takes effect only when it is committed, so if `commit` is known, only changes up to
     /// that index are applied. They are applied to the members in the newest `snapshot`. Without a
@@ -147,7 +173,10 @@ impl MembershipEntries {
         for index in self.full.iter().rev() {
             memberships.extend(full_membership((store, group, dialect), state, *index)?);
         }
-        if !memberships.is_empty() {
+        if let Some(newest) = memberships.first() {
+            if self.may_be_replaced((store, group, dialect), state, newest.since.index)? {
+                return Ok(None);
+            }
             memberships.extend(stored::purged(state));
             return Ok(Some(memberships));
         }
@@ -257,6 +286,8 @@ pub(crate) struct MembershipReader<'s> {
     state: &'s LogState,
     dialect: Dialect,
     layout: Option<RecordedLayout>,
+    /// Whether the log may have rows that raftlog could not take apart, and so shows as commands.
+    has_whole_rows: bool,
 }
 
 impl<'s> MembershipReader<'s> {
@@ -267,7 +298,22 @@ impl<'s> MembershipReader<'s> {
     }
 
     fn with_dialect(dialect: Dialect, state: &'s LogState) -> MembershipReader<'s> {
-        MembershipReader { state, dialect, layout: RecordedLayout::of_copied_rows(state) }
+        let layout = RecordedLayout::of_copied_rows(state);
+        let has_whole_rows = EntryForm::of(state).is_some_and(|form| !form.shows_kinds);
+        MembershipReader { state, dialect, layout, has_whole_rows }
+    }
+
+    /// Whether `entry` may be a membership that raftlog cannot decode. An application's own payload
+    /// type can have a variant that raftlog does not know, such as a command together with a membership.
+    pub fn is_undecoded(&self, entry: &Entry) -> bool {
+        if entry.kind == EntryKind::Configuration {
+            return Marks::of(self.state).is_some() && self.read(entry).is_none();
+        }
+        // An entry gets a note when its row is taken apart.
+        if !self.has_whole_rows || !entry.extra.note.is_empty() {
+            return false;
+        }
+        self.layout.as_ref().and_then(|layout| layout.payload_of(entry)).is_none()
     }
 
     /// In a log that is read by a layout, the payload is the whole row.

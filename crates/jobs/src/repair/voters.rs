@@ -78,7 +78,7 @@ impl Job<'_> {
                 }
             }
             if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
-                newest = reader.read(&entry).or(newest);
+                newest = reader.read(&entry).or(newest.filter(|_| !reader.is_undecoded(&entry)));
             }
         }
         // A `ConfChange` entry holds a change, not the full membership.
