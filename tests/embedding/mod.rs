@@ -9,6 +9,7 @@ mod field;
 mod guessed_codec;
 mod guide;
 mod import;
+mod interrupted_import;
 mod keys;
 mod libraries;
 mod own_raft;

@@ -17,6 +17,7 @@ use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
     AppFiles, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
 };
+use crate::store::open::interrupted_import;
 use crate::store::redb::described::ConfirmedLayout;
 use crate::store::releases::Releases;
 use crate::store::target::Target;
@@ -70,6 +71,7 @@ impl Conversion {
         let own = &source.description;
         let to = self.request.to;
         gate::refuse_format(own.server(), to)?;
+        interrupted_import::refuse_change(fs, Input::from(source))?;
         let installation = Installation { at: self.target.clone(), ..Installation::default() };
         let place = installation.place(lease.node(), own, to)?;
         let rolled_back = Input::from(source).app_files(fs).filter(|_| to == Format::Redb);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::model::{Finding, Rule, Severity};
 use crate::store::journal::{self, Recorded, Status};
-use crate::store::open::{format_of_remains, recognise};
+use crate::store::open::{format_of_remains, interrupted_import, recognise};
 use crate::store::{Format, Found, OpenOptions, Recognised, servers};
 use crate::vfs::Fs;
 
@@ -32,6 +32,9 @@ pub fn log_at(fs: &Arc<dyn Fs>, path: &Path) -> Option<LogBelow> {
 pub fn passed_over(fs: &Arc<dyn Fs>, chosen: &Recognised) -> Vec<LogBelow> {
     let is_below = |path: &&Path| path.starts_with(&chosen.path) && *path != chosen.store;
     let strays = chosen.findings.iter().filter_map(stray_path).filter(is_below);
+    // The application never opens the copy of an import instead of the old log.
+    let strays =
+        strays.filter(|path| interrupted_import::destination_of(fs.as_ref(), path).is_none());
     strays.filter_map(|path| log_at(fs, path)).filter(|log| log.format != chosen.format).collect()
 }
 

@@ -10,6 +10,7 @@ use crate::formats::fastlog::{ANCHOR_FILE, FastLogStore};
 use crate::formats::redb::RedbStore;
 use crate::journal::{self, Status};
 use crate::open::Input;
+use crate::open::interrupted_import::{destination_of, waiting_copy};
 use crate::servers::has_word_for_copy;
 use crate::target::CHANGES_FOLDER;
 use crate::target::imported::{self, export_number};
@@ -30,9 +31,7 @@ impl Input<'_> {
         if let Some(known) = &self.description.app_files {
             return Some(AppFiles::clone(known));
         }
-        let node = &self.description.path;
-        let files = AppFiles::of(fs, self.store, &self.description.store, node)?;
-        Some(with_searched_state(fs, self.store, files, node))
+        files_of(fs, self.store, &self.description.store, &self.description.path)
     }
 }
 
@@ -41,8 +40,24 @@ impl Input<'_> {
 pub fn app_files_at(fs: &Arc<dyn Fs>, fastlog: &Path, node: &Path) -> Option<AppFiles> {
     let log = FastLogStore::open_watched(fs, fastlog, true, &mut unwatched).ok()?;
     log.state(log.groups().ok()?.first()?).ok()?;
-    let files = AppFiles::of(fs.as_ref(), &log, fastlog, node)?;
-    Some(with_searched_state(fs.as_ref(), &log, files, node))
+    files_of(fs.as_ref(), &log, fastlog, node)
+}
+
+/// The files of the open `log`. The record and the placeholder have the final paths, even if the copies of an
+/// interrupted import have not been renamed yet.
+fn files_of(fs: &dyn Fs, log: &dyn Store, fastlog: &Path, node: &Path) -> Option<AppFiles> {
+    let destination = destination_of(fs, fastlog);
+    let final_path = destination.as_deref().unwrap_or(fastlog);
+    let final_node = if node == fastlog { final_path } else { node };
+    let mut files = AppFiles::of(fs, log, final_path, final_node)?;
+    fastlog.clone_into(&mut files.fastlog);
+    if files.placeholder.is_some()
+        && let Some(state) = &mut files.state
+        && let Some(copy) = state.path.as_deref().and_then(|path| waiting_copy(fs, path))
+    {
+        state.path = Some(copy);
+    }
+    Some(with_searched_state(fs, log, files, node))
 }
 
 /// Whether their record or their entries show that the log at `copy` was copied from the one at `original`.

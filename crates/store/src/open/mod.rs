@@ -7,6 +7,8 @@ pub mod detect;
 mod error;
 mod formats;
 mod hidden_log;
+#[doc(hidden)]
+pub mod interrupted_import;
 mod kept_logs;
 mod later_conversion;
 #[doc(hidden)]

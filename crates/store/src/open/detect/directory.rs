@@ -581,7 +581,7 @@ fn faults_beside(
     // reported here.
     let is_own = |path: &Path| servers::check_also_covers(log.format, &log.path, path);
     for (path, size_bytes) in contents.leftovers.iter().filter(|(path, _)| !is_own(path)) {
-        faults.push(run_leftover_fault(path, *size_bytes));
+        faults.push(run_leftover_fault(fs, path, *size_bytes));
     }
     faults.extend(other_logs.iter().filter(|other| !is_own(&other.path)).map(unused_log_fault));
     faults

@@ -32,6 +32,7 @@ use crate::open::detect::missing::{compressed_part_faults, missing_log_fault};
 use crate::open::detect::neighbours::{faults_for_interrupted_runs, other_logs_beside};
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::open::hidden_log::covered_log;
+use crate::open::interrupted_import;
 use crate::servers::content::{Content, content};
 use crate::servers::{Recognised, Site, has_usual_name, path_with_data_dir};
 use crate::target::wal_placeholder;
@@ -91,6 +92,11 @@ fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, O
     if let Some(finding) = covered_log(fs.as_ref(), path) {
         return Err(finding.into());
     }
+    if let Some(copy) = interrupted_import::log_in_use(fs, path) {
+        let mut store = detect_directory(fs, &copy, options)?;
+        store.findings.extend(interrupted_import::finding(fs.as_ref(), &copy, 0));
+        return Ok(Found::Store(Box::new(store)));
+    }
     let metadata = match fs.metadata(path) {
         Ok(metadata) => metadata,
         Err(_) if wal_placeholder::is_at(fs.as_ref(), path) => {
@@ -143,10 +149,11 @@ fn detect_file(
         }
         return Err(not_found(path, &found.describe(), Vec::new()));
     }
-    let fs = fs.as_ref();
     if let Content::Placeholder(fastlog) = &found {
-        return Err(moved::error(fs, path, fastlog));
+        let copy = interrupted_import::log_in_use(fs, fastlog);
+        return Err(moved::error(fs.as_ref(), path, copy.as_ref().unwrap_or(fastlog)));
     }
+    let fs = fs.as_ref();
     let recognised = file_candidate(path, size_bytes, &found);
     let candidate = match (recognised, options.format) {
         (Some(candidate), None) => candidate,

@@ -18,6 +18,7 @@ use crate::open::detect::missing::no_log_fault;
 use crate::open::detect::not_found;
 use crate::open::detect::redb_files::{is_copy_beside, is_database};
 use crate::open::detect::walk::{Candidate, DirectoryContents, directory_store};
+use crate::open::interrupted_import::{self, Stage};
 use crate::open::{OpenError, reads};
 use crate::servers::{Recognised, has_word_for_copy, original_of};
 use crate::target::placeholder::{Placeholder, unfinished_import};
@@ -88,7 +89,12 @@ pub(super) fn take_old_logs(
     let fs = shared.as_ref();
     let mut old = OldLogs::default();
     for (placeholder, fastlog) in placeholders {
-        old.identified.push(follow(shared, candidates, placeholder, fastlog)?);
+        let fastlog = match interrupted_import::stage(shared, placeholder, fastlog) {
+            Some(Stage::BeforeSwap) => continue,
+            Some(Stage::AfterSwap(copy)) => copy,
+            None => fastlog.clone(),
+        };
+        old.identified.push(follow(shared, candidates, placeholder, &fastlog)?);
     }
     if candidates.iter().any(|one| one.format == Format::FastLog) {
         old.imported.extend(candidates.extract_if(.., |one| is_imported(one)));

@@ -10,7 +10,7 @@ use crate::open::detect::is_named_like_log;
 use crate::open::detect::moved::{export_number, is_imported};
 use crate::open::detect::redb_files::{Unrelated, is_database, is_lost_group};
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
-use crate::open::reads;
+use crate::open::{interrupted_import, reads};
 use crate::servers::content::content;
 use crate::servers::content::{is_leftover, replaced_log};
 use crate::servers::questions::Observation;
@@ -98,7 +98,10 @@ pub(super) fn unused_log_fault(log: &Candidate) -> Finding {
 
 /// The fault for a file left behind by an interrupted run of raftlog, by an interrupted rewrite of
 /// a raft-fastlog log, or by a server's own migration.
-pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Finding {
+pub(super) fn run_leftover_fault(fs: &dyn Fs, path: &Path, size_bytes: u64) -> Finding {
+    if let Some(finding) = interrupted_import::finding(fs, path, size_bytes) {
+        return finding;
+    }
     if let Some(explanation) = replaced_log(path) {
         return leftover(path, size_bytes, explanation).as_severity(Severity::Info);
     }
@@ -125,7 +128,7 @@ pub(super) fn faults_for_interrupted_runs(
         let other = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
         if other.strip_prefix(&*name).is_some_and(|suffix| suffix.starts_with('.')) {
             let found = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
-            faults.push(run_leftover_fault(&path, found.size_bytes));
+            faults.push(run_leftover_fault(fs, &path, found.size_bytes));
         }
     }
     Ok(faults)
