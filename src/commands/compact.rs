@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args};
 
 use crate::change::{Change, Installation};
-use crate::commands::migrate::copying::{Destination, copy};
+use crate::commands::migrate::copying::{Destination, copy, rehearse};
 use crate::commands::migrate::installing::{forget_copy, steps_to_replace};
 use crate::commands::migrate::job::Job;
 use crate::commands::migrate::original::Original;
@@ -212,7 +212,7 @@ fn replace_in_place(
         return Err(name_taken(session, opened, &old));
     }
     let log = node.scratch()?;
-    copy(job, original, Destination { place: &store, ..Destination::of(&log) }, answer)?;
+    let plan = copy(job, original, Destination { place: &store, ..Destination::of(&log) }, answer)?;
     if let Some(planned) = answer.result.as_mut()
         && job.request.dry_run
     {
@@ -226,12 +226,29 @@ fn replace_in_place(
              free enough space\n",
         );
     }
-    let mut installation = Installation::of(&log);
-    installation.at = Some(opened.description.store.clone());
-    let change = Change::compaction(node.change_for(&installation)?, OLD_SUFFIX);
+    let change_for = |node: &InPlace<'_>, log: &Path| -> Result<Change> {
+        let mut installation = Installation::of(log);
+        installation.at = Some(opened.description.store.clone());
+        Ok(Change::compaction(node.change_for(&installation)?, OLD_SUFFIX))
+    };
+    let change = change_for(&node, &log)?;
     // Scripts expect the exit code of the copy, whatever else `verify` finds in the node afterwards.
     let exit = answer.exit;
-    node.carry_out(&change, Losses::NONE, answer).inspect_err(|_| forget_copy(answer))?;
+    let (changed, _) = node.execute(&change, Losses::NONE).inspect_err(|_| forget_copy(answer))?;
+    if job.request.dry_run && plan.fits_in_memory() {
+        let rehearsed = node.rehearse(Losses::NONE, |in_memory, node| {
+            let log = node.scratch()?;
+            rehearse(
+                job,
+                original,
+                Destination { place: &store, ..Destination::of(&log) },
+                in_memory,
+            )?;
+            change_for(node, &log)
+        });
+        rehearsed.inspect_err(|_| forget_copy(answer))?;
+    }
+    node.report(changed, change.new_log_path(), answer);
     answer.exit = exit;
     Ok(())
 }

@@ -358,7 +358,7 @@ fn show_overview(
     if shows_keys && !session.flags.messages.quiet && has_data_in_keys(&opened) {
         tell(SHOWS_CONTENTS);
     }
-    let rollback = Rollback::of(reached.session.fs.as_ref(), opened.store.as_ref(), is_verbose);
+    let rollback = Rollback::of(reached.session.fs.as_ref(), (&opened).into(), is_verbose);
     if let Some(rollback) = rollback.as_ref().filter(|_| view == View::Overview) {
         answer.text += &rollback.text(is_verbose, session.out);
     }

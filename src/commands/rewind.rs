@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 
-use crate::change::Change;
+use crate::change::{Change, Changed};
 use crate::inspect::UtcTime;
 use crate::model::{IndexRange, LogIndex, Severity};
 use crate::rewind::{Cut, Error, Refusal, Request, Rewound, WarningKind};
@@ -24,7 +24,7 @@ use crate::ui::when::When;
 use crate::ui::{errors, location, remedy};
 use crate::vfs::Clock;
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(group = ArgGroup::new("cut").args(["before", "until", "skip"]).required(true))]
 #[command(override_usage = "raftlog rewind [OPTIONS] <--before N|--until TIME|--skip N> <NODE>")]
 pub struct Rewind {
@@ -207,13 +207,32 @@ fn replace_node(
     }
     let (rewound, change) = prepare(session, arguments, cut, &mut in_place)?;
     answer.result = Some(rewound.clone());
-    let (changed, _) = in_place.execute(&change, arguments.loss.allowed()).inspect_err(|_| {
+    let changed = execute(arguments, cut, &change, &mut in_place).inspect_err(|_| {
         answer.text = refused_text(&rewound, session.out);
         answer.findings = rewound.findings.clone();
     })?;
     report(session, arguments, &rewound, answer);
     in_place.report(changed, change.new_log_path(), answer);
     Ok(())
+}
+
+/// Takes `change` to the gate. A dry run then does the same with the directory that the real run would write.
+fn execute(
+    arguments: &Rewind,
+    cut: Cut,
+    change: &Change,
+    in_place: &mut InPlace<'_>,
+) -> Result<Changed> {
+    let allowed = arguments.loss.allowed();
+    let (mut changed, _) = in_place.execute(change, allowed)?;
+    if arguments.target_args.dry_run && in_place.lease.fits_in_memory(&arguments.base) {
+        let mut real = arguments.clone();
+        real.target_args.dry_run = false;
+        changed.foreseen = in_place.rehearse(allowed, |in_memory, in_place| {
+            Ok(prepare(in_memory, &real, cut, in_place)?.1)
+        })?;
+    }
+    Ok(changed)
 }
 
 /// Writes the new directory inside the node, and returns the change that installs it.

@@ -12,7 +12,7 @@ use crate::change::{
 use crate::event::{Observer, Unobserved};
 use crate::gate::{self, Forgone, Gate, Judged};
 use crate::model::change::Losses;
-use crate::model::{Finding, Rule, Severity};
+use crate::model::{Finding, Findings, Rule, Severity};
 use crate::store::OpenOptions;
 use crate::store::journal::Status;
 use crate::store::redb::described::LogLayout;
@@ -299,6 +299,21 @@ impl InPlace<'_> {
         })
     }
 
+    /// Ends a dry run whose plan has passed the gate. `write` does the work of the real job in the session
+    /// that it is given, which keeps all writes in memory. Returns the findings that the node would have.
+    pub fn rehearse(
+        &mut self,
+        allowed: Losses,
+        write: impl FnOnce(&Session, &mut Self) -> Result<Change>,
+    ) -> Result<Vec<Finding>> {
+        self.fs = self.lease.write_to_memory();
+        let in_memory = self.session.with_fs(Arc::clone(&self.fs));
+        let dry_run = std::mem::replace(&mut self.dry_run, false);
+        let change = write(&in_memory, self);
+        self.dry_run = dry_run;
+        Ok(self.execute(&change?, allowed)?.0.foreseen)
+    }
+
     /// As [`InPlace::execute`]. Adds to `answer` what has happened, and how the node is now.
     pub fn carry_out<R>(
         mut self,
@@ -313,6 +328,18 @@ impl InPlace<'_> {
 
     pub fn failure(&self, error: Error) -> Box<Failure> {
         failure(error, &self.session.context(&self.path))
+    }
+
+    /// Gives a dry run the exit code that the check after the change would give the real run.
+    fn report_foreseen<R>(&self, foreseen: &[Finding], answer: &mut Answer<R>) {
+        let foreseen: Findings = foreseen.iter().cloned().collect();
+        let exit = answer.exit.more_serious(exit_for_severity(foreseen.worst(), false));
+        // A revert succeeds even if the old files are damaged.
+        if exit != answer.exit && self.origin.command != "revert" {
+            answer.text += &detail("verify", "the node would have these findings afterwards");
+            answer.text += &findings::text(&foreseen, self.session.out);
+            answer.exit = exit;
+        }
     }
 
     /// Adds `changed` to `answer`. The node is verified if it has got new files.
@@ -334,7 +361,10 @@ impl InPlace<'_> {
         grants::report(&changed.missing_grants, answer);
         answer.next.steps(changed.conditions.iter().map(Step::say));
         match changed.effect {
-            Effect::Planned => answer.next.steps([session.context(path).step_after_plan()]),
+            Effect::Planned => {
+                self.report_foreseen(&changed.foreseen, answer);
+                answer.next.steps([session.context(path).step_after_plan()]);
+            }
             Effect::Applied => {
                 answer.undo = Some(Step::run(session.context(path).on_path("revert")));
                 self.verify(path, new_log, answer);

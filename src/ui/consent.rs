@@ -96,11 +96,6 @@ impl LossArgs {
         self.allow_loss.iter().map(|it| it.of_node()).fold(Losses::NONE, Losses::and)
     }
 
-    /// What the installation of a converted log may lose, apart from what the conversion has lost.
-    pub fn allowed_beside_copy(&self) -> Losses {
-        if self.allowed().other_files { Losses::OTHER_FILES } else { Losses::NONE }
-    }
-
     /// What a conversion may lose.
     pub fn allowed_in_copy(&self) -> Vec<LossName> {
         let is_allowed = |loss: &LossName| self.allow_loss.iter().any(|it| it.covers(*loss));

@@ -6,6 +6,7 @@ mod copied_log;
 mod exact_values;
 mod failed_reads;
 mod field;
+mod forecasts;
 mod guessed_codec;
 mod guide;
 mod import;

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::vfs::{FileKind, Fs};
 
 /// For a state, and again for the entries.
-const SOURCE_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const SOURCE_BYTES_MAX: u64 = 64 << 20;
 /// About what a log needs for an entry besides its payload.
 const ENTRY_BYTES: u64 = 128;
 const NAMES_MAX: usize = 10_000;

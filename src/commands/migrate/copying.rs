@@ -9,11 +9,11 @@ use crate::commands::migrate::report::{UsualNotes, report, report_refused_plan};
 use crate::commands::migrate::{installing, other_tables, table_names, unfit, unread};
 use crate::migrate::{Destined, Error, Listed, LossName, Plan, RealTargets, Request};
 use crate::store::open::target_notes;
-use crate::store::{Format, SinkOptions, StoreError};
+use crate::store::{Format, Input, SinkOptions, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::migration::Migrated;
-use crate::ui::session::Answer;
+use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::ui::{errors, location, remedy};
 
@@ -71,6 +71,26 @@ pub fn copy(
     let plan = copying.report_result(listed, &options.sink, answer);
     copying.suggest_next_steps(&plan, &options.sink, answer);
     Ok(plan)
+}
+
+/// Copies the opened log as the real run would, but reports only a failure. `in_memory` is the session
+/// of [`InPlace::rehearse`](crate::ui::changing::InPlace::rehearse).
+pub fn rehearse(
+    job: &Job,
+    original: &Original<'_>,
+    destination: Destination<'_>,
+    in_memory: &Session,
+) -> Result<Plan> {
+    let mut request = build_request(job, original, destination);
+    request.dry_run = false;
+    let target = in_memory.log_target(destination.log, request.to, job.replaces_partial)?;
+    let second_file = other_tables::chosen(in_memory, job, destination.other_tables)?;
+    let targets = RealTargets { fs: &in_memory.fs, clock: &in_memory.clock };
+    let source = Input::from(&original.opened);
+    match request.run_listing(source, target, second_file, &targets, &mut in_memory.watch()) {
+        Ok(listed) => Ok(listed.outcome.migration.plan),
+        Err(error) => Err(errors::for_migrate(error, &in_memory.context(original.path)).0),
+    }
 }
 
 /// The request of the job, with the two parts that depend on the source and on the destination.

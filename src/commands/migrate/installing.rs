@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use crate::change::{Changed, Installation, Node};
-use crate::commands::migrate::copying::{Destination, copy};
+use crate::commands::migrate::copying::{Destination, copy, rehearse};
 use crate::commands::migrate::job::Job;
 use crate::commands::migrate::original::Original;
 use crate::commands::migrate::other_tables;
-use crate::in_place::{Conversion, conditions};
+use crate::in_place::{Conversion, Planned, conditions};
 use crate::migrate::{Occupant, occupant};
 use crate::model::change::Losses;
 use crate::store::journal::resolved;
@@ -51,12 +51,7 @@ pub(super) fn in_place(
     }
     let planned = node
         .at_gate(Losses::NONE, |gate, lease, _| conversion.plan(&gate, lease, &original.opened))?;
-    let destination = Destination {
-        log: &planned.log,
-        other_tables: planned.other_tables.as_deref(),
-        place: &planned.destined.log,
-    };
-    let copied = copy(job, &original, destination, answer)?;
+    let copied = copy(job, &original, destination_of(&planned), answer)?;
     if job.is_strict && answer.exit == Exit::Warnings {
         return Err(refuse_warnings(session, path, answer));
     }
@@ -70,12 +65,37 @@ pub(super) fn in_place(
         conversion.change(planned, node.lease.node(), &original.opened.description, &copied);
     let change = change.map_err(|error| node.failure(error))?;
     let allowed = change.losses.and(job.allowed_beside_copy);
+    if conversion.is_rehearsed(&original.opened, &copied) {
+        let (mut changed, _) =
+            node.execute(&change, allowed).inspect_err(|_| forget_copy(answer))?;
+        conversion.request.dry_run = false;
+        let foreseen = node.rehearse(allowed, |in_memory, node| {
+            let planned = node.at_gate(Losses::NONE, |gate, lease, _| {
+                conversion.plan(&gate, lease, &original.opened)
+            })?;
+            let copied = rehearse(job, &original, destination_of(&planned), in_memory)?;
+            let own = &original.opened.description;
+            let change = conversion.change(planned, node.lease.node(), own, &copied);
+            change.map_err(|error| node.failure(error))
+        });
+        changed.foreseen = foreseen.inspect_err(|_| forget_copy(answer))?;
+        node.report(changed, change.new_log_path(), answer);
+        return Ok(());
+    }
     // The gate can reuse the opened source, unless `--alone` or `--from` has hidden some of its files.
     if !job.open_options.alone && job.open_options.format.is_none() {
         conversion.pass_on(original.opened, &mut node.lease);
     }
     let carried_out = node.carry_out(&change, allowed, answer);
     carried_out.inspect_err(|_| forget_copy(answer))
+}
+
+fn destination_of(planned: &Planned) -> Destination<'_> {
+    Destination {
+        log: &planned.log,
+        other_tables: planned.other_tables.as_deref(),
+        place: &planned.destined.log,
+    }
 }
 
 /// The failure of `--strict`. The findings replace the report of the copy, which is not installed.

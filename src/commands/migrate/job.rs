@@ -68,7 +68,7 @@ impl Job {
             other_tables_from: arguments.other_tables_from.clone(),
             is_in_place: arguments.in_place,
             is_strict: arguments.strict,
-            allowed_beside_copy: loss.allowed_beside_copy(),
+            allowed_beside_copy: loss.allowed(),
             replaces_partial: arguments.target_args.yes,
             has_default_format: arguments.to.is_none(),
             names_loss_of_other_tables: loss.names(LossName::OtherTables),

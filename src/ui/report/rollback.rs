@@ -3,9 +3,9 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::migrate::layout_file;
-use crate::store::embedded::{Departure, RollbackGap, RollbackRoute, is_interpreted};
-use crate::store::{Format, Store};
+use crate::migrate::rollback_gaps;
+use crate::store::embedded::{RollbackGap, RollbackRoute};
+use crate::store::{Format, Input};
 use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::ui::report::table::labelled;
 use crate::ui::report::{Paint, words};
@@ -52,23 +52,11 @@ impl Rollback {
     }
 
     /// The rollback of a FastLog, or with `with_redb` that of a redb log after its conversion.
-    pub fn of(fs: &dyn Fs, store: &dyn Store, with_redb: bool) -> Option<Rollback> {
-        let group = store.groups().ok()?.into_iter().next()?;
-        let state = store.state(&group).ok()?;
-        let gaps = match store.format() {
-            Format::FastLog => {
-                let supplied =
-                    layout_file::text_in(&state).and_then(|text| layout_file::parse(text).ok());
-                RollbackGap::all_of(&state, supplied)?
-            }
-            Format::Redb
-                if with_redb && is_interpreted(&state) && !store.unread().needs_layout() =>
-            {
-                Departure::read(fs, store, &group, state).ok()?.gaps()
-            }
-            _ => return None,
-        };
-        Some(Rollback::new(&gaps))
+    pub fn of(fs: &dyn Fs, opened: Input<'_>, with_redb: bool) -> Option<Rollback> {
+        if opened.store.format() == Format::Redb && !with_redb {
+            return None;
+        }
+        Some(Rollback::new(&rollback_gaps(fs, opened)?))
     }
 
     /// The lines for `inspect`.

@@ -22,9 +22,11 @@ fn a_node_converts_and_returns_unchanged_or_is_sent_to_import_from() {
             case.says(conversion, REFUSED, &["`import_from`"]);
             continue;
         }
-        let planned =
-            case.report(0, &format!("{conversion} --dry-run"))["result"]["rollback"].take();
-        case.raftlog(0, conversion);
+        let mut plan = case.json(&format!("{conversion} --dry-run"));
+        let planned = plan["result"]["rollback"].take();
+        let code = if planned["reasons"].to_string().contains("`import_from`") { 3 } else { 0 };
+        assert_eq!(plan["exit_code"], code, "{name}");
+        case.raftlog(code, conversion);
         assert_eq!(case.report(0, "inspect n")["result"]["rollback"], planned, "{name}");
         match adapter(&case).open() {
             Ok(log) => {
@@ -73,12 +75,33 @@ fn the_adapter_refuses_an_opaque_snapshot_and_rows_that_are_not_its_own() {
     own_rows.set("raft_state", "conf_state", b"\x08\x01");
     for tables in [own_rows, Tables::of("oak-installed"), Tables::of("cedar-compacted")] {
         let case = tables.node();
-        case.says("migrate n --in-place --other-tables-to n/state.redb", 0, &["`import_from`"]);
+        case.says("migrate n --in-place --other-tables-to n/state.redb", 3, &["`import_from`"]);
         let error = adapter(&case).open().unwrap_err().to_string();
         assert!(error.contains("`import_from`"), "{error}");
         case.raftlog(0, "revert n");
         assert_eq!(Tables::read(&case.path("n/raft.redb")), tables);
     }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_script_stops_only_a_node_on_which_the_adapter_will_start() {
+    let script = format!(
+        "mkdir backups; DATA=n LOG=n/raft.redb BACKUPS=backups STOP='touch stopped' \
+         sh '{}/packaging/scripts/to-fastlog.sh'",
+        env!("CARGO_MANIFEST_DIR")
+    );
+    let tables = Tables::of("cedar-compacted");
+    let case = tables.node();
+    case.prints(1, &script, "`import_from`");
+    assert!(!case.path("stopped").exists());
+    assert_eq!(Tables::read(&case.path("n/raft.redb")), tables);
+
+    // The same store, before its first snapshot.
+    let case = Tables::of("cedar-steady").node();
+    case.run(0, &script);
+    assert!(case.path("stopped").exists());
+    adapter(&case).open().unwrap();
 }
 
 #[test]

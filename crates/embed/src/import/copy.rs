@@ -13,8 +13,7 @@ use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Severity};
 use raftlog_store_core::api::{LogSource, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{
-    Departure, GroupLayout, Record, RestartVote, RollbackGap, RollbackRoute, fold_records,
-    record_departure,
+    Forecast, GroupLayout, Record, RestartVote, RollbackRoute, fold_records, record_departure,
 };
 use raftlog_store_core::formats::fastlog::{FastLogSink, FastLogStore};
 use raftlog_store_core::formats::redb::other_tables::{self, LogView, Split};
@@ -31,8 +30,8 @@ pub(super) struct Source<'s> {
     path: &'s Path,
     store: Box<dyn Store>,
     groups: BTreeMap<GroupId, OldGroup>,
-    /// What a later rollback will need. All groups share their keys.
-    rollback_gaps: Vec<RollbackGap>,
+    /// What a later rollback will need.
+    forecast: Forecast,
 }
 
 impl<'s> Source<'s> {
@@ -49,19 +48,13 @@ impl<'s> Source<'s> {
             let group = OldGroup::read(settings, path, store.as_ref(), &id)?;
             groups.insert(id, group);
         }
-        let mut source = Source { settings, path, store, groups, rollback_gaps: Vec::new() };
+        let mut source = Source { settings, path, store, groups, forecast: Forecast::default() };
         source.refuse_hidden_vote()?;
-        if let Some((id, group)) = source.groups.first_key_value() {
-            let departure = Departure::read(
-                settings.fs.as_ref(),
-                source.store.as_ref(),
-                id,
-                group.state.clone(),
-            )?;
-            if let Some(obstacle) = departure.stranded_members() {
-                return Err(cannot_import(path, &obstacle));
-            }
-            source.rollback_gaps = departure.gaps();
+        let states = source.groups.iter().map(|(id, group)| (id.clone(), group.state.clone()));
+        let states = Vec::from_iter(states);
+        source.forecast = Forecast::of(settings.fs.as_ref(), source.store.as_ref(), &states)?;
+        if let Some(obstacle) = &source.forecast.stranded_members {
+            return Err(cannot_import(path, obstacle));
         }
         Ok(source)
     }
@@ -162,10 +155,7 @@ impl<'s> Source<'s> {
             fold_records(&mut state, store, id);
         }
         record_departure(&mut state, store, id)?;
-        let is_first_group = self.groups.keys().next() == Some(id);
-        if is_first_group {
-            RollbackGap::record_all(&self.rollback_gaps, &mut state);
-        }
+        self.forecast.record_in(id, &mut state);
         if is_split {
             state = other_tables::after_split(state, store);
         }
@@ -213,7 +203,7 @@ impl<'s> Source<'s> {
 
     /// Says what a later rollback will need, unless the application's layout supplies it.
     pub(super) fn warn_of_rollback_gaps(&self) {
-        for gap in &self.rollback_gaps {
+        for gap in self.forecast.gaps() {
             let is_supplied =
                 gap.route == RollbackRoute::Layout && self.settings.redb_layout.is_some();
             if is_supplied || gap.route == RollbackRoute::Migrate {

@@ -228,10 +228,35 @@ impl Request {
                         self.save_later_writes(path, last, lease, assessor.observer)?;
                 }
                 fixed.new_log = change.new_log.as_ref().map(|log| log.path.clone());
-                gate.execute(lease, origin, &change, assessor.observer)?
+                let (mut changed, forgone) =
+                    gate.execute(lease, origin, &change, assessor.observer)?;
+                if self.dry_run && lease.fits_in_memory(&self.bases) {
+                    changed.foreseen =
+                        self.rehearse(fix, lease, origin, path, assessor.observer)?;
+                }
+                (changed, forgone)
             }
         };
         Ok(Fixed { conditions: changed.conditions.clone(), changed: Some(changed), ..fixed })
+    }
+
+    /// Writes the files of `fix` to memory, and takes them to the gate. Returns what the node would still have
+    /// afterwards.
+    fn rehearse(
+        &self,
+        fix: &Fix,
+        lease: &mut Lease<'_>,
+        origin: &Origin,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Vec<crate::model::Finding>, Error> {
+        let memory = lease.write_to_memory();
+        let real = Request { dry_run: false, ..self.clone() };
+        let mut assessor = Assessor::new(&real, &memory, lease.clock(), path, observer);
+        let mut change = assessor.write(&fix.means, lease, &mut Fixed::default())?;
+        change.losses = change.losses.and(fix.loss.consent);
+        let gate = gate::Gate { dry_run: true, ..assessor.gate() };
+        Ok(gate.execute(lease, origin, &change, assessor.observer)?.0.foreseen)
     }
 }
 

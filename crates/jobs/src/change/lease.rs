@@ -11,9 +11,11 @@ use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
 use crate::model::Order;
+use crate::rehearsal;
 use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{OpenStore, StoreError};
+use crate::vfs::overlay::Overlay;
 use crate::vfs::{Clock, Fs, Held, LockError, parent_of};
 
 /// Of the files below one path, this many are locked. The names of segments sort before those of the
@@ -106,6 +108,26 @@ impl<'c> Lease<'c> {
         }
         let first = self.work.at(&anchor)?.join(work_dirs::RESULT);
         Ok(crate::store::unused_name(self.node.fs.as_ref(), &first, ""))
+    }
+
+    /// For a dry run whose plan has passed the gate. From now on, all that is written to the node stays in
+    /// memory, so the job can run as it really would, and the gate can judge its result. The job must write
+    /// through the returned file system.
+    #[doc(hidden)]
+    pub fn write_to_memory(&mut self) -> Arc<dyn Fs> {
+        let memory: Arc<dyn Fs> = Arc::new(Overlay::new(self.fs()));
+        self.node = self.node.seen_in(&memory);
+        self.work = WorkDirs::new(&self.node);
+        memory
+    }
+
+    /// Whether a dry run can afford to write a result to memory that is made from the node and these `bases`.
+    #[doc(hidden)]
+    pub fn fits_in_memory(&self, bases: &[PathBuf]) -> bool {
+        let mut sources = self.node.watched();
+        sources.retain(|path| self.node.fs.metadata(path).is_ok());
+        sources.extend_from_slice(bases);
+        sources.iter().all(|path| rehearsal::fits_in_memory(self.node.fs.as_ref(), path))
     }
 
     /// A path for a file that stays with the next change, until that is reverted or discarded.

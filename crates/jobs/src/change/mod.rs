@@ -265,6 +265,10 @@ pub struct Changed {
     #[serde(skip)]
     #[doc(hidden)]
     pub missing_grants: Vec<Grant>,
+    /// In a dry run: the warnings and errors that the check after the change would report.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub foreseen: Vec<crate::model::Finding>,
 }
 
 impl Changed {
@@ -282,6 +286,7 @@ impl Changed {
             conditions: change.conditions.clone(),
             is_revert: false,
             missing_grants: Vec::new(),
+            foreseen: Vec::new(),
         }
     }
 
@@ -317,6 +322,7 @@ impl Changed {
             loses: Vec::new(),
             is_revert: change.status == Status::Reverted || journal.command == REVERT,
             missing_grants: Vec::new(),
+            foreseen: Vec::new(),
             conditions: if is_applied { journal.conditions.clone() } else { Vec::new() },
         }
     }

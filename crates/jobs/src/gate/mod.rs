@@ -4,6 +4,9 @@
 //! refuses a result on which the server cannot start (`start`), and finds out what the operator must allow
 //! (`loss`, `identity`). `undo` applies the same comparison to the old files of earlier changes.
 //!
+//! A dry run passes the gate twice: with its plan, and then with a result that the real job has written to
+//! memory (`Lease::write_to_memory`), unless that result is too large.
+//!
 //! `change/preview.rs` provides the overlay that shows the result. A change states only where its
 //! files come from (`Lineage`), and whether the server must start afterwards (`Goal`). Only this
 //! crate sets these two; a command uses a named constructor of `Change`.
@@ -64,6 +67,8 @@ pub struct Judged {
     pub(crate) is_cure: bool,
     /// Whether the node has errors afterwards.
     has_errors: bool,
+    /// The warnings and errors of the node afterwards.
+    foreseen: Vec<Finding>,
     /// The logs that were compared with the result.
     logs_at_risk: Vec<PathBuf>,
 }
@@ -150,7 +155,7 @@ impl Gate<'_> {
             return Err(Error::Consent(Box::new(judged)));
         }
         let changed = if self.dry_run {
-            Changed::planned(&judged.change)
+            Changed { foreseen: judged.foreseen, ..Changed::planned(&judged.change) }
         } else {
             lease.execute(origin, &judged.change, self.allowed, observer)?
         };
@@ -192,6 +197,7 @@ impl Gate<'_> {
             converts_back: None,
             is_cure: false,
             has_errors: false,
+            foreseen: Vec::new(),
             logs_at_risk: Vec::new(),
         };
         if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
@@ -224,6 +230,7 @@ impl Gate<'_> {
                 self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
             }
             judged.has_errors = report.findings.errors() > 0 || report.problem.is_some();
+            judged.foreseen = start::foreseen(preview.fs.as_ref(), &report);
             if change.lineage == Lineage::Earlier && report.findings.errors() > 0 {
                 judged.change.conditions.push(procedures::STILL_DAMAGED.to_owned());
             }

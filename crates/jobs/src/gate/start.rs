@@ -7,10 +7,10 @@ use crate::change::{Goal, Node};
 use crate::event::Observer;
 use crate::gate::{Error, Gate};
 use crate::model::change::Action;
-use crate::model::{Finding, Remedy};
+use crate::model::{Finding, Remedy, Rule, Severity};
 use crate::store::{Format, Owner, StoreError};
 use crate::verify::{self, Answer, Report};
-use crate::vfs::Fs;
+use crate::vfs::{FileKind, Fs};
 
 /// The plan alone shows this, so a dry run gives the same answer.
 ///
@@ -108,6 +108,22 @@ impl Gate<'_> {
             cause: cause.cloned().map(Box::new),
         })
     }
+}
+
+/// The warnings and errors that the node will have, according to the `report` on its `preview`.
+pub(super) fn foreseen(preview: &dyn Fs, report: &Report) -> Vec<Finding> {
+    // A preview cannot follow an old link to a new file, so that link only looks broken.
+    let is_link = |path: &Path| {
+        preview.symlink_metadata(path).is_ok_and(|found| found.kind == FileKind::Link)
+    };
+    let is_certain = |finding: &&Finding| match finding.severity {
+        Severity::Info => false,
+        Severity::Warning if finding.code == Rule::STRAY_FILES => {
+            !finding.file().is_some_and(is_link)
+        }
+        _ => true,
+    };
+    report.findings.iter().filter(is_certain).cloned().collect()
 }
 
 /// Whether `error` is no news after the report `before`. Once the log is sound, a further finding may offer

@@ -30,12 +30,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::change::{self, Lease, Node, Origin};
+use crate::change::{self, Change, Lease, Node, Origin};
 use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
 use crate::model::Severity;
 use crate::model::change::Losses;
+use crate::rehearsal::SOURCE_BYTES_MAX;
 use crate::store::journal::Status;
 use crate::store::open::app_files::is_same_place;
 use crate::store::target::Target;
@@ -176,18 +177,47 @@ impl Conversion {
         }
         let conversion = self.with_recorded_state(fs.as_ref(), &source);
         let gate = Gate { fs, clock, open, path, allowed: Losses::NONE, dry_run };
-        let planned = conversion.plan(&gate, &mut lease, &source)?;
-        let outcome = conversion.copy(&RealTargets { fs, clock }, &source, &planned, observer)?;
-        let change = conversion.change(
-            planned,
-            lease.node(),
-            &source.description,
-            &outcome.migration.plan,
-        )?;
-        conversion.pass_on(source, &mut lease);
+        let (outcome, change) = conversion.write(&gate, &mut lease, &source, observer)?;
         let gate = Gate { allowed: change.losses, ..gate };
-        let (changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
+        if !conversion.is_rehearsed(&source, &outcome.migration.plan) {
+            conversion.pass_on(source, &mut lease);
+            let (changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
+            return Ok(Converted { changed, outcome: Some(outcome) });
+        }
+        let (mut changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
+        let memory = lease.write_to_memory();
+        let gate = Gate { fs: &memory, ..gate };
+        let mut real = conversion;
+        real.request.dry_run = false;
+        let (_, change) =
+            real.write(&Gate { dry_run: false, ..gate }, &mut lease, &source, observer)?;
+        changed.foreseen = gate.execute(&mut lease, &origin, &change, observer)?.0.foreseen;
         Ok(Converted { changed, outcome: Some(outcome) })
+    }
+
+    /// Whether this is a dry run that can afford to write the files of `plan` to memory.
+    #[doc(hidden)]
+    pub fn is_rehearsed(&self, source: &OpenStore, plan: &migrate::Plan) -> bool {
+        // The plan does not count a file for the other tables that is on another disk.
+        let source_bytes: u64 = source.store.files().iter().map(|file| file.size_bytes).sum();
+        let is_large_split = self.other_tables_to.is_some() && source_bytes > SOURCE_BYTES_MAX;
+        self.request.dry_run && plan.fits_in_memory() && !is_large_split
+    }
+
+    /// Copies `source`, and returns the change that installs the copy.
+    fn write(
+        &self,
+        gate: &Gate<'_>,
+        lease: &mut Lease<'_>,
+        source: &OpenStore,
+        observer: &mut dyn Observer,
+    ) -> Result<(Outcome, Change), Error> {
+        let planned = self.plan(gate, lease, source)?;
+        let targets = RealTargets { fs: gate.fs, clock: gate.clock };
+        let outcome = self.copy(&targets, source, &planned, observer)?;
+        let change =
+            self.change(planned, lease.node(), &source.description, &outcome.migration.plan)?;
+        Ok((outcome, change))
     }
 
     fn open_options(&self) -> OpenOptions {

@@ -94,11 +94,20 @@ impl From<LossKind> for LossName {
 }
 
 impl super::Plan {
+    /// Whether a dry run can afford to write the copy to memory.
+    #[doc(hidden)]
+    pub fn fits_in_memory(&self) -> bool {
+        self.space_needed_bytes <= crate::rehearsal::SOURCE_BYTES_MAX
+    }
+
     /// What a node gives up if the copy replaces its log.
     #[doc(hidden)]
     pub fn losses_of_node(&self) -> Losses {
         use LossName::*;
+        // Only its marker says how far an emptied log has come.
+        let has_empty_log = self.groups.iter().any(|group| group.entries == 0);
         let of_name = |name| match name {
+            SnapshotMarker if has_empty_log => Losses::ENTRIES,
             Payloads | OtherTables | StateMachine | StaleStateMachine => Losses::ENTRIES,
             Term => Losses::VOTE,
             _ => Losses::NONE,

@@ -93,7 +93,7 @@ use crate::migrate::publish::publish;
 use crate::migrate::source_files::SourceFiles;
 use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
-use crate::store::embedded::{Instructions, RollbackGap};
+use crate::store::embedded::{Forecast, Instructions};
 use crate::store::redb::described::LogLayout;
 use crate::store::target::Target;
 use crate::store::{Format, Input, Owner, Product, SinkOptions, Snapshots, Store, StoreError};
@@ -117,6 +117,8 @@ pub use plan::{Compared, Copied, GroupPlan, Loss, Migration, Plan};
 pub use request::Listed;
 pub use request::Request;
 pub(crate) use resolve::server_of;
+#[doc(hidden)]
+pub use rollback::rollback_gaps;
 #[doc(hidden)]
 pub use unconfirmed::Unconfirmed;
 
@@ -383,8 +385,8 @@ struct Task<'t> {
     destined: Option<&'t Destined>,
     /// A loss that only the other files of the node show.
     loss_in_node: Option<&'t ExplainedLoss>,
-    /// For an application's log that leaves redb: what its rollback will need.
-    rollback_gaps: Option<&'t [RollbackGap]>,
+    /// For a log that leaves redb: what its rollback will need.
+    forecast: Option<&'t Forecast>,
 }
 
 impl<'t> Task<'t> {
@@ -405,7 +407,7 @@ impl<'t> Task<'t> {
             rollback,
             destined: None,
             loss_in_node: None,
-            rollback_gaps: None,
+            forecast: None,
         }
     }
 

@@ -16,9 +16,7 @@ use crate::migrate::{
 use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Rule, Severity};
 use crate::node::{EntryVisitor, Reader};
 use crate::rules::Surroundings;
-use crate::store::embedded::{
-    NodeRecord, RollbackGap, adopt_empty_tables, fold_records, record_departure,
-};
+use crate::store::embedded::{NodeRecord, adopt_empty_tables, fold_records, record_departure};
 use crate::store::open::note_in_target;
 use crate::store::redb::SAVEPOINTS;
 use crate::store::target::Target;
@@ -110,7 +108,6 @@ impl StateRewriter<'_> {
         &mut self,
         id: &GroupId,
         mut state: LogState,
-        is_first_group: bool,
     ) -> Result<LogState, StoreError> {
         let Task { source, options, .. } = self.task;
         let from = source.store.format();
@@ -125,9 +122,8 @@ impl StateRewriter<'_> {
             record_departure(&mut state, source.store, id)?;
             // FastLog has fields for the vote and the purge mark, so their keys keep only the other details.
             fold_records(&mut state, source.store, id);
-            // The gaps are the same for all groups, so only the first group records them.
-            if is_first_group && let Some(gaps) = self.task.rollback_gaps {
-                RollbackGap::record_all(gaps, &mut state);
+            if let Some(forecast) = self.task.forecast {
+                forecast.record_in(id, &mut state);
             }
         }
         state_machine::record_whereabouts(&mut state, from, self.other_tables > 0, options);
@@ -222,7 +218,7 @@ impl<'p> Planner<'p> {
         for id in chosen {
             let state = match store.state(&id) {
                 Ok(stored) => {
-                    let state = rewriter.state_for_target(&id, stored, groups.is_empty())?;
+                    let state = rewriter.state_for_target(&id, stored)?;
                     for loss in losses_of_group(task, sharing, &id, &state) {
                         losses.add(loss, options);
                     }

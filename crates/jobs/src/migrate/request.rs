@@ -16,7 +16,7 @@ use crate::migrate::{
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Rule, Severity, TimeForm};
 use crate::node::advise;
-use crate::store::embedded::{NamedKey, RollbackGap};
+use crate::store::embedded::{Forecast, NamedKey, RollbackGap};
 use crate::store::redb::described::LogLayout;
 use crate::store::servers::UNKNOWN_PROGRAM;
 use crate::store::target::Target;
@@ -72,7 +72,7 @@ pub struct Listed {
     pub outcome: Outcome,
     /// What a rollback has written without an example.
     pub unconfirmed: Vec<Unconfirmed>,
-    /// What the rollback of a conversion from redb will need. `None` unless the log is an application's.
+    /// What the rollback of a conversion from redb will need. `None` for any other conversion.
     pub rollback_gaps: Option<Vec<RollbackGap>>,
     /// The warning for a converted log that has entries, but no term and no vote.
     pub vote_warning: Option<&'static str>,
@@ -227,15 +227,8 @@ impl Request {
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Listed, Error> {
-        let Resolved {
-            second_file,
-            rollback,
-            options,
-            server,
-            rollback_gaps,
-            unconfirmed,
-            lacks_term,
-        } = resolve(self, opened, other_tables, targets, observer)?;
+        let Resolved { second_file, rollback, options, server, forecast, unconfirmed, lacks_term } =
+            resolve(self, opened, other_tables, targets, observer)?;
         let task = Task {
             source: Source::of(opened),
             options: &options,
@@ -245,7 +238,7 @@ impl Request {
             rollback: &rollback,
             destined: self.destined.as_ref(),
             loss_in_node,
-            rollback_gaps: rollback_gaps.as_deref(),
+            forecast: forecast.as_ref(),
         };
         let mut migrated = task.run(target, second_file, observer);
 
@@ -254,6 +247,13 @@ impl Request {
         }
         let mut outcome = migrated?;
         outcome.migration.plan.notes.extend(self.notes(opened));
+        let rollback_gaps = forecast.as_ref().map(Forecast::gaps);
+        // A copy leaves the node as it is, so the node can still start.
+        if self.destined.is_some() {
+            outcome
+                .findings
+                .extend(rollback_gaps.as_deref().and_then(rollback::warning_about_start));
+        }
         let vote_warning =
             if lacks_term && reports_missing_term(&outcome) { Some(NO_VOTE) } else { None };
         Ok(Listed { outcome, unconfirmed, rollback_gaps, vote_warning })

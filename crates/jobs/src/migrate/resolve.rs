@@ -7,7 +7,7 @@ use crate::migrate::{
     Error, Options, OtherTables, RealTargets, Request, Source, Unconfirmed, rollback,
 };
 use crate::model::{GroupId, TimeForm};
-use crate::store::embedded::{Instructions, RollbackGap, WayBack};
+use crate::store::embedded::{Forecast, Instructions, WayBack};
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::redb::origin;
 use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
@@ -22,8 +22,8 @@ pub(super) struct Resolved<'p> {
     pub(super) options: Options,
     /// The program that owns the source.
     pub(super) server: Option<Owner>,
-    /// For an application's log that leaves redb: what a later rollback will need.
-    pub(super) rollback_gaps: Option<Vec<RollbackGap>>,
+    /// For a log that leaves redb: what a later rollback will need.
+    pub(super) forecast: Option<Forecast>,
     /// For a rollback: what it writes without having seen an example from the application.
     pub(super) unconfirmed: Vec<Unconfirmed>,
     /// Whether a log changes its format although it has entries and no current term.
@@ -48,12 +48,12 @@ pub(super) fn resolve<'p>(
     rollback.file = second_file.as_ref().and_then(SecondFile::state_file);
     let options = resolve_options(request, opened, &rollback)?;
     let server = server_of(opened);
-    let rollback_gaps = rollback::gaps(fs, request, source)?;
+    let forecast = rollback::forecast(fs, request, source)?;
     let node = opened.app_files(fs);
     let unconfirmed = unconfirmed(fs, source, &options, &rollback, node.as_ref())?;
     let changes_format = request.to != source.store.format();
     let lacks_term = changes_format && lacks_term(source.store, request.group.as_ref())?;
-    Ok(Resolved { second_file, rollback, options, server, rollback_gaps, unconfirmed, lacks_term })
+    Ok(Resolved { second_file, rollback, options, server, forecast, unconfirmed, lacks_term })
 }
 
 /// How the target is written.
@@ -64,7 +64,9 @@ pub(super) fn resolve_options(
 ) -> Result<Options, StoreError> {
     let time_form = time_form(request, opened);
     let sink = sink_options(request, opened.store, rollback)?;
-    Ok(Options { time_form, ..request.as_given(sink) })
+    let mut options = Options { time_form, ..request.as_given(sink) };
+    options.allow_loss.extend(rollback::harmless_losses(request, Source::of(opened), rollback)?);
+    Ok(options)
 }
 
 /// The program that owns the source, by its directory or else by its commands.

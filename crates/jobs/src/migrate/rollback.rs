@@ -1,7 +1,7 @@
 //! The rules for a *rollback*: the conversion of an application's FastLog back to the redb file that
 //! the old application reads.
 //!
-//! - [`gaps`] runs when the log leaves redb, and finds out what a later rollback will need.
+//! - [`forecast()`] runs when the log leaves redb, and finds out what a later rollback will need.
 //! - [`instructions`] decides which tables and keys the rollback writes.
 //! - [`view`] presents the FastLog in those tables, so that the usual steps can copy it.
 //! - [`NodeRollback`] decides where the other tables come from.
@@ -9,17 +9,18 @@
 //! `unconfirmed.rs` compares the result with what the application is known to have written, and
 //! `state_machine.rs` checks that the state machine fits the log.
 
+mod forecast;
 mod node;
 
-use crate::migrate::{Options, Request, Source, layout_file};
+use crate::migrate::{LossName, Options, Request, Source, layout_file};
 use crate::model::GroupId;
-use crate::store::embedded::{
-    Departure, Instructions, RollbackGap, USE_IMPORT_FROM, WayBack, is_interpreted,
-};
+use crate::store::embedded::{Forecast, Instructions, USE_IMPORT_FROM, WayBack, stores_no_marks};
 use crate::store::redb::described::LogLayout;
 use crate::store::{Format, StoreError};
 use crate::vfs::Fs;
 
+pub use forecast::rollback_gaps;
+pub(super) use forecast::warning_about_start;
 pub(super) use node::NodeRollback;
 
 fn is_rollback(source: Source<'_>, to: Format) -> bool {
@@ -94,43 +95,49 @@ fn recorded_layout(source: Source<'_>, group: &GroupId) -> Result<Option<LogLayo
     Ok(Some(layout))
 }
 
-/// What a later rollback will need. `None` unless an application's log goes from redb to FastLog.
-/// Refuses a log that would leave redb without its members.
-pub(super) fn gaps(
+/// What a later rollback will need. `None` unless a log goes from redb to FastLog. Refuses a log that
+/// would leave redb without its members.
+pub(super) fn forecast(
     fs: &dyn Fs,
     request: &Request,
     source: Source<'_>,
-) -> Result<Option<Vec<RollbackGap>>, StoreError> {
-    let Some(group) = first_group(request, source)? else { return Ok(None) };
+) -> Result<Option<Forecast>, StoreError> {
     let leaves_redb = source.store.format() == Format::Redb && request.to == Format::FastLog;
     if !leaves_redb {
         return Ok(None);
     }
-    let departure = match read_departure(fs, source, &group) {
-        Ok(Some(departure)) => departure,
+    let forecast = match forecast::before_conversion(fs, source.store, request.group.as_ref()) {
+        Ok(forecast) => forecast,
         Err(error @ StoreError::Io(_)) => return Err(error),
         // The plan reports damage.
-        Ok(None) | Err(_) => return Ok(None),
+        Err(_) => return Ok(None),
     };
-    if let Some(what) = departure.stranded_members() {
-        return Err(refusal(source, what, USE_IMPORT_FROM));
+    if let Some(what) = &forecast.stranded_members {
+        return Err(refusal(source, what.clone(), USE_IMPORT_FROM));
     }
-    Ok(Some(departure.gaps()))
+    Ok(Some(forecast))
 }
 
-fn read_departure<'d>(
-    fs: &'d dyn Fs,
-    source: Source<'d>,
-    group: &'d GroupId,
-) -> Result<Option<Departure<'d>>, StoreError> {
-    let state = source.store.state(group)?;
-    if !is_interpreted(&state) {
-        return Ok(None);
+/// The losses that need no consent, because the rollback returns to a store that never had these values.
+pub(super) fn harmless_losses(
+    request: &Request,
+    source: Source<'_>,
+    instructions: &Instructions,
+) -> Result<Vec<LossName>, StoreError> {
+    let has_other_tables = instructions.layout.is_some() || instructions.accepts_documented_keys;
+    if !is_rollback(source, request.to) || has_other_tables {
+        return Ok(Vec::new());
     }
-    Departure::read(fs, source.store, group, state).map(Some)
+    for group in source.store.groups()? {
+        let is_copied = request.group.as_ref().is_none_or(|chosen| *chosen == group);
+        if is_copied && !source.store.state(&group).is_ok_and(|state| stores_no_marks(&state)) {
+            return Ok(Vec::new());
+        }
+    }
+    Ok(vec![LossName::SnapshotMarker, LossName::CommitIndex])
 }
 
-/// The first group that is copied. It stands for all groups, because they share their keys.
+/// The first group that is copied. Its layout applies to all groups, because they share one file.
 fn first_group(request: &Request, source: Source<'_>) -> Result<Option<GroupId>, StoreError> {
     let groups = source.store.groups()?;
     Ok(request.group.clone().or(groups.into_iter().next()))

@@ -64,7 +64,11 @@ pub(super) fn lost_vote(
 
 /// What the tables of a layout cannot hold of a group that is rolled back.
 pub(super) fn lost_in_rollback(state: &LogState) -> impl Iterator<Item = ExplainedLoss> {
-    obstacles(state).into_iter().map(|obstacle| match obstacle {
+    obstacles(state).into_iter().map(loss_of)
+}
+
+pub(super) fn loss_of(obstacle: Obstacle) -> ExplainedLoss {
+    match obstacle {
         Obstacle::HomelessKeys(count, first) => {
             let reason = format!(
                 "the application has set stable keys whose names do not have the form TABLE/KEY with \
@@ -86,5 +90,5 @@ pub(super) fn lost_in_rollback(state: &LogState) -> impl Iterator<Item = Explain
             ExplainedLoss::once(LossKind::SNAPSHOT_MARKER, reason.to_owned())
         }
         Obstacle::OldSnapshot(reason) => ExplainedLoss::once(LossKind::STALE_STATE_MACHINE, reason),
-    })
+    }
 }

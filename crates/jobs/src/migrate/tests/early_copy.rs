@@ -32,7 +32,7 @@ fn is_confirmed(offered: &[u64]) -> bool {
         rollback: &Instructions::default(),
         destined: None,
         loss_in_node: None,
-        rollback_gaps: None,
+        forecast: None,
     };
     let replace_partial = false;
     let target =

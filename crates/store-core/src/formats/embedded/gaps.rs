@@ -1,6 +1,7 @@
 //! Says at the conversion which rollback will work, and what it will need that raftlog does not know.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -12,9 +13,11 @@ use crate::formats::embedded::way_back::old_records::OldRecords;
 use crate::formats::embedded::{GroupLayout, KeyNote, Marks, Record, RustLibrary};
 use crate::formats::redb::described::{LogLayout, RecordedLayout};
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::ends::refresh_after;
-use crate::formats::redb::other_tables::stale::Change;
-use crate::formats::redb::other_tables::{RedbFile, Row, is_log_key, rows_of_small_tables};
+use crate::formats::redb::other_tables::ends::{COMPARED_GROUPS_MAX, refresh_after};
+use crate::formats::redb::other_tables::stale::{Change, Leftovers};
+use crate::formats::redb::other_tables::{
+    RedbFile, Row, is_key_of_raftlog, is_log_key, rows_of_small_tables,
+};
 use crate::formats::redb::words::{Words, parts_of_key};
 use raftlog_model::{GroupId, IndexRange, LogId, LogIndex, LogState, StableValue, Term};
 use raftlog_vfs::Fs;
@@ -69,26 +72,20 @@ impl fmt::Display for RollbackGap {
 }
 
 impl RollbackGap {
-    fn new(route: RollbackRoute, cause: String, advice: &str) -> RollbackGap {
+    /// A gap that prevents every rollback. `advice` says what to do.
+    pub fn new(route: RollbackRoute, cause: String, advice: &str) -> RollbackGap {
         RollbackGap { route, follows_purge: false, cause, advice: advice.to_owned(), role: None }
     }
 
-    fn after_purge(self) -> RollbackGap {
+    /// The same gap, for a rollback that works until entries have been purged.
+    #[must_use]
+    pub fn after_purge(self) -> RollbackGap {
         RollbackGap { follows_purge: true, ..self }
     }
 
     /// The record of an adapter whose key is unknown.
     pub fn record(&self) -> Option<Record> {
         Record::ALL.into_iter().find(|record| self.role.as_deref() == Some(record.role()))
-    }
-
-    /// Records `gaps` in the state of an application's group that has left redb.
-    pub fn record_all(gaps: &[RollbackGap], state: &mut LogState) {
-        let mut note = RedbNote::read(&state.note);
-        if !note.seen.is_empty() {
-            note.rollback_gaps = Some(gaps.to_vec());
-            state.note = note.write();
-        }
     }
 
     /// The gaps of a group in FastLog. `None` if it is not an application's, or if its conversion has
@@ -99,6 +96,10 @@ impl RollbackGap {
         let has_supplied_layout = supplied.is_some();
         let was_converted = note.left_with.is_some() || !note.seen.is_empty();
         let mut gaps = match note.rollback_gaps {
+            // The application may have added a key since.
+            Some(gaps) if gaps.is_empty() && is_in_hashicorp_encoding(state) => {
+                Vec::from_iter((!has_only_term_and_vote(state)).then(unknown_purge_mark))
+            }
             Some(gaps) => gaps,
             None if was_converted || layout.as_ref()?.opaque.is_none() => return None,
             None if note.tables_unknown && !has_supplied_layout => {
@@ -122,6 +123,35 @@ impl RollbackGap {
         }
         Some(gaps)
     }
+}
+
+fn is_in_hashicorp_encoding(state: &LogState) -> bool {
+    GroupLayout::of(state).is_some_and(|layout| layout.codec() == ValueCodec::RaftLog)
+}
+
+fn has_only_term_and_vote(state: &LogState) -> bool {
+    const KEYS: [&[u8]; 3] = [b"CurrentTerm", b"LastVoteTerm", b"LastVoteCand"];
+    state.stable.keys().all(|key| KEYS.contains(&key.as_slice()) || is_key_of_raftlog(key))
+}
+
+/// hashicorp/raft stores no purge mark, but a port with further records may have added one.
+fn unknown_purge_mark() -> RollbackGap {
+    let cause = "the application's other records may say where its log begins".to_owned();
+    let advice = "if they do not, add --allow-loss snapshot-marker to the rollback. Otherwise pass a \
+        layout with the fields of that record to --redb-layout";
+    RollbackGap::new(RollbackRoute::Layout, cause, advice).after_purge()
+}
+
+/// Whether the conversion of this group has shown that its application stores neither a purge mark nor a
+/// commit index in redb, so that it misses neither after a rollback.
+pub fn stores_no_marks(state: &LogState) -> bool {
+    let has_no_gaps = RedbNote::read(&state.note).rollback_gaps.is_some_and(|gaps| gaps.is_empty());
+    // The application may have no other copy of what it has put into the marker.
+    let has_plain_marker = state.snapshot.as_ref().is_none_or(|snapshot| snapshot.note.is_empty());
+    has_no_gaps
+        && has_plain_marker
+        && is_in_hashicorp_encoding(state)
+        && has_only_term_and_vote(state)
 }
 
 impl GroupLayout {
@@ -170,7 +200,7 @@ pub struct Departure<'d> {
     group: &'d GroupId,
     state: LogState,
     /// The rows of the small tables that are not part of the log.
-    other_rows: Vec<Row>,
+    other_rows: Arc<[Row]>,
 }
 
 impl<'d> Departure<'d> {
@@ -198,7 +228,29 @@ impl<'d> Departure<'d> {
                 description.as_ref().is_some_and(|layout| layout.has_row(table, false)(key))
             })?;
         }
-        Ok(Departure { source, group, state, other_rows })
+        Ok(Departure { source, group, state, other_rows: other_rows.into() })
+    }
+
+    /// The departure of the group at `position` in the same file, which is not read again.
+    pub(super) fn of_sibling(
+        &self,
+        position: usize,
+        group: &'d GroupId,
+        mut state: LogState,
+    ) -> Result<Departure<'d>, StoreError> {
+        super::record_departure(&mut state, self.source, group)?;
+        let mut other_rows = Arc::clone(&self.other_rows);
+        if position >= COMPARED_GROUPS_MAX {
+            other_rows = Arc::default();
+        }
+        Ok(Departure { source: self.source, group, state, other_rows })
+    }
+
+    pub(super) fn leftovers(&self) -> Option<Leftovers> {
+        if is_in_hashicorp_encoding(&self.state) {
+            return None;
+        }
+        Leftovers::of(&self.state, &self.other_rows)
     }
 
     /// The layout and the state that the adapter for raft-rs would see, if this is a log of that library.
@@ -236,7 +288,7 @@ impl<'d> Departure<'d> {
             ));
         }
         state.stable.retain(|key, _| !is_own(key));
-        for row in &self.other_rows {
+        for row in self.other_rows.iter() {
             state
                 .stable
                 .extend(row.value.as_ref().map(|value| (row.name(), StableValue::bytes(value))));
@@ -251,7 +303,12 @@ impl<'d> Departure<'d> {
     }
 
     /// What the rollback of the group will lack.
-    pub fn gaps(mut self) -> Vec<RollbackGap> {
+    pub(super) fn gaps(mut self) -> Vec<RollbackGap> {
+        if is_in_hashicorp_encoding(&self.state) {
+            let has_other_rows = self.source.other_contents().iter().any(|(_, rows)| *rows > 0);
+            let may_have_mark = has_other_rows || !has_only_term_and_vote(&self.state);
+            return Vec::from_iter(may_have_mark.then(unknown_purge_mark));
+        }
         let mut gaps = Vec::from_iter(self.try_raft_rs());
         if gaps.iter().any(|gap| gap.route > RollbackRoute::Migrate) {
             return gaps;

@@ -9,6 +9,7 @@
 
 mod anchor_stamp;
 mod empty_tables;
+mod forecast;
 mod gaps;
 mod guesses;
 mod keys;
@@ -33,7 +34,9 @@ pub use anchor_stamp::{AnchorStamp, has_copied_times};
 #[doc(hidden)]
 pub use empty_tables::adopt_empty_tables;
 #[doc(hidden)]
-pub use gaps::{Departure, RollbackGap, RollbackRoute};
+pub use forecast::Forecast;
+#[doc(hidden)]
+pub use gaps::{Departure, RollbackGap, RollbackRoute, stores_no_marks};
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
 #[doc(hidden)]

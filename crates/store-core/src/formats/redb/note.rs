@@ -12,6 +12,7 @@ use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
 use crate::formats::redb::other_tables::Whereabouts;
+use crate::formats::redb::other_tables::stale::Leftovers;
 use crate::formats::redb::schema::GroupTables;
 use crate::formats::redb::schemas::Schema;
 use raftlog_model::{LogState, SharedBytes, StableMap};
@@ -77,9 +78,12 @@ pub struct RedbNote {
     /// Whether the application has stored only the metadata of its snapshot.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub snapshot_is_metadata: bool,
-    /// What the conversion has predicted for the rollback. Only the first group has this.
+    /// What the conversion has predicted for the rollback. Release 0.8.0 gave it only to the first group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback_gaps: Option<Vec<RollbackGap>>,
+    /// Which records may be left over from redb. `None` if the conversion has not recorded that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leftovers: Option<Leftovers>,
     /// The tables and records that the log had when it left redb.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seen: Vec<RedbPlace>,
@@ -232,6 +236,7 @@ impl RedbNote {
             opaque_records: other.opaque_records,
             snapshot_is_metadata: other.snapshot_is_metadata,
             rollback_gaps: other.rollback_gaps,
+            leftovers: other.leftovers,
             in_fastlog: other.in_fastlog,
             obstacles: other.obstacles,
             unrelated: other.unrelated,

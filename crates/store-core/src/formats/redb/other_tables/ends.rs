@@ -11,6 +11,9 @@ use crate::formats::redb::other_tables::stale::{Change, Fix, Stale};
 use crate::formats::redb::words::{Topic, Words, end_named};
 use raftlog_model::{GroupId, LogState, StableValue};
 
+/// Only so many groups are compared with every row of the other tables.
+pub(crate) const COMPARED_GROUPS_MAX: usize = 64;
+
 /// Brings the keys of `state` that hold an end of the log up to date, and refuses any other key, or
 /// any of the rows `elsewhere`, that may describe the log as it was. `store` has the entries.
 pub(crate) fn refresh(
@@ -37,7 +40,12 @@ pub(crate) fn refresh_after(
         for (record, parts) in description.undescribed(&state.stable) {
             let (key, name) = (record.stable_key(), record.key.as_bytes());
             let own_name = if record.is_of_log() { b"" } else { name };
-            if is_related(&key) && is_related(name) && change.outdates_record(own_name, &parts) {
+            let stored = state.stable.get(&key).filter(|_| record.fields.is_empty());
+            let stored = stored.map(|value| &*value.bytes);
+            if is_related(&key)
+                && is_related(name)
+                && change.outdates_record(own_name, stored, &parts)
+            {
                 return Err(Stale::new(&key, Fix::Layout));
             }
         }
@@ -69,7 +77,9 @@ pub(crate) fn refresh_after(
             };
             if let Some(new) = new {
                 updates.push((key.to_vec(), StableValue::bytes(&new)));
-            } else if declared.is_some() || change.outdates_record(row.unwrap_or(key), &parts) {
+            } else if declared.is_some()
+                || change.outdates_record(row.unwrap_or(key), Some(value), &parts)
+            {
                 // A flag is offered only if it can work.
                 let flag_works = declared.is_none() && updated(Topic::Last, true).is_some();
                 return Err(Stale::new(key, if flag_works { Fix::Flag } else { Fix::Layout }));

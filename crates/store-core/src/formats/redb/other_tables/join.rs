@@ -242,9 +242,7 @@ impl Join {
     /// If the state of a group cannot be read for a reason other than damage; `Refused` if a key of
     /// the file may describe the log as it was before it left.
     pub fn log<'s>(&self, source: &'s dyn Store) -> Result<LogView<'s>, StoreError> {
-        /// Each group is compared with every row.
-        const COMPARED_GROUPS_MAX: usize = 64;
-        let (mut refreshed, mut groups) = (Ok(()), 0..COMPARED_GROUPS_MAX);
+        let (mut refreshed, mut groups) = (Ok(()), 0..ends::COMPARED_GROUPS_MAX);
         let mut view = LogView::new(source, |group, state| {
             let mut state = match &self.described {
                 Some(described) => described.with_keys(group, state),

@@ -4,12 +4,15 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use serde::{Deserialize, Serialize};
+
 use crate::api::StoreError;
 use crate::formats::redb::described::Part;
 use crate::formats::redb::note::{InFastLog, RedbNote, ends_of};
 use crate::formats::redb::other_tables::applied::Row;
 use crate::formats::redb::words::{self, Topic, Words, may_name_mark, may_name_position};
 use crate::io::shell::quoted;
+use raftlog_model::bytes::crc32;
 use raftlog_model::{Entry, LogIndex, LogState};
 
 /// Versions, node ids and counters are often below this, so such a number needs a second sign.
@@ -66,6 +69,43 @@ impl Stale {
     }
 }
 
+/// The checksums of the values that a group had when it left redb. The application has written any other
+/// value since, so that value cannot describe the log as it was at the conversion.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Leftovers {
+    values: BTreeSet<u32>,
+    /// The checksums of the names of suspicious rows that have room for several numbers. A state machine
+    /// may update its own number in such a row, and carry an old index of the log along.
+    mixed_rows: BTreeSet<u32>,
+}
+
+impl Leftovers {
+    /// For a group with this `state`, and the `rows` of other tables. `None` if they are too many for a note.
+    pub(crate) fn of(state: &LogState, rows: &[Row]) -> Option<Leftovers> {
+        const VALUES_MAX: usize = 256;
+        let mut values =
+            BTreeSet::from_iter(state.stable.values().map(|value| crc32(&value.bytes)));
+        let mut mixed_rows = BTreeSet::new();
+        let future = Change::future(state);
+        for row in rows.iter().filter(|row| future.outdates_row(row)) {
+            let Some(value) = &row.value else { continue };
+            values.insert(crc32(value));
+            if value.len() > size_of::<u64>() {
+                mixed_rows.insert(crc32(&row.name()));
+            }
+        }
+        (values.len() <= VALUES_MAX).then_some(Leftovers { values, mixed_rows })
+    }
+
+    fn has_value(&self, value: &[u8]) -> bool {
+        self.values.contains(&crc32(value))
+    }
+
+    fn has_row(&self, row: &Row, value: &[u8]) -> bool {
+        self.has_value(value) || self.mixed_rows.contains(&crc32(&row.name()))
+    }
+}
+
 /// How a log has changed since it left redb.
 pub(crate) struct Change {
     /// The first and the last index at the conversion. `None` if the log was empty, or never in redb.
@@ -78,6 +118,8 @@ pub(crate) struct Change {
     /// The current term, unless it is known to be that of the conversion.
     new_term: Option<u64>,
     commit: Option<u64>,
+    /// `None` if any record may be left over.
+    leftovers: Option<Leftovers>,
 }
 
 impl Change {
@@ -86,7 +128,8 @@ impl Change {
         state: &LogState,
         lookup: &dyn Fn(LogIndex) -> Option<Entry>,
     ) -> Option<Change> {
-        let RedbNote { left_with: left, left_terms, in_fastlog, .. } = RedbNote::read(&state.note);
+        let RedbNote { left_with: left, left_terms, in_fastlog, leftovers, .. } =
+            RedbNote::read(&state.note);
         let InFastLog { purged: dropped, term: current, commit } =
             in_fastlog.unwrap_or(InFastLog::of(state));
         let now = ends_of(state, dropped)?;
@@ -96,8 +139,9 @@ impl Change {
         let is_replaced = term.is_some_and(|term| term > 0 && Some(term) != left_term);
         let has_new_last_entry = is_replaced || left.is_none_or(|(_, last)| last != now.1);
         let new_term = current.filter(|it| Some(*it) != left_current);
-        (has_new_last_entry || left != Some(now) || left_current.and(new_term).is_some())
-            .then_some(Change { left, now, left_term, has_new_last_entry, new_term, commit })
+        (has_new_last_entry || left != Some(now) || left_current.and(new_term).is_some()).then_some(
+            Change { left, now, left_term, has_new_last_entry, new_term, commit, leftovers },
+        )
     }
 
     /// The change after the node with this `state` has appended, voted and purged.
@@ -108,7 +152,7 @@ impl Change {
         let first = left.map_or(0, |(_, last)| last).saturating_add(AHEAD);
         let (now, left_term) = ((first, first), left_terms.map(|(term, _)| term));
         let (new_term, commit) = (Some(AHEAD), Some(first));
-        Change { left, now, left_term, has_new_last_entry: true, new_term, commit }
+        Change { left, now, left_term, has_new_last_entry: true, new_term, commit, leftovers: None }
     }
 
     fn is_purged(&self) -> bool {
@@ -131,9 +175,17 @@ impl Change {
         numbers
     }
 
-    /// Whether the `parts` of the row `key`, in a table of the log, may be outdated.
-    pub(super) fn outdates_record(&self, key: &[u8], parts: &[Part<'_>]) -> bool {
-        self.outdates(Place::BesideLog, key, parts)
+    /// Whether the `parts` of the row `key`, in a table of the log, may be outdated. `stored` is its value,
+    /// unless the rollback itself writes to the row.
+    pub(super) fn outdates_record(
+        &self,
+        key: &[u8],
+        stored: Option<&[u8]>,
+        parts: &[Part<'_>],
+    ) -> bool {
+        let known = self.leftovers.as_ref().zip(stored);
+        let may_be_leftover = known.is_none_or(|(leftovers, value)| leftovers.has_value(value));
+        self.outdates(Place::BesideLog, key, parts, may_be_leftover)
     }
 
     /// Whether a row of another table may be outdated.
@@ -147,12 +199,22 @@ impl Change {
         };
         let (has_name, parts) = (row.key.iter().any(u8::is_ascii_alphabetic), Part::of(value, []));
         let key = if has_name { &row.key[..] } else { b"" };
+        let may_be_leftover =
+            self.leftovers.as_ref().is_none_or(|leftovers| leftovers.has_row(row, value));
         // A table with one row may have the name of its record.
-        (has_name || place == Place::Records) && self.outdates(place, key, &parts)
-            || row.is_alone && self.outdates(place, row.table.as_bytes(), &parts)
+        (has_name || place == Place::Records) && self.outdates(place, key, &parts, may_be_leftover)
+            || row.is_alone && self.outdates(place, row.table.as_bytes(), &parts, may_be_leftover)
     }
 
-    fn outdates(&self, place: Place, key: &[u8], parts: &[Part<'_>]) -> bool {
+    /// An old number counts only in a row that `may_be_leftover`. A name that promises a current value
+    /// counts in any row.
+    fn outdates(
+        &self,
+        place: Place,
+        key: &[u8],
+        parts: &[Part<'_>],
+        may_be_leftover: bool,
+    ) -> bool {
         fn names<'n>(key: &'n [u8], part: &'n Part<'_>) -> impl Iterator<Item = &'n [u8]> {
             std::iter::once(key).chain(part.path.iter().map(String::as_bytes))
         }
@@ -204,7 +266,10 @@ impl Change {
                     .is_some_and(|it| seen.insert(place_in_row.to_vec()) && !it.iter().any(holds))
             })
         };
-        parts.iter().any(has_old_number) || parts.iter().any(lacks_named_value) || has_recent_id()
+        if may_be_leftover && (parts.iter().any(has_old_number) || has_recent_id()) {
+            return true;
+        }
+        parts.iter().any(lacks_named_value)
     }
 
     /// The numbers of which a value with this name must hold one. `None` if the name says nothing about
