@@ -42,7 +42,7 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
     (
         "crates/jobs/src",
         &[
-            &["archive", "copy", "decode", "histogram", "rehearsal"],
+            &["archive", "copy", "decode", "histogram", "layout_file", "rehearsal"],
             &["change", "node"],
             &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
             &["state_store"],

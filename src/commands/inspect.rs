@@ -547,7 +547,9 @@ pub(super) fn stream(
             true => follow(session, arguments, &options, opened, &mut stream),
             false => print_items(session, arguments, &options, &opened, &mut stream).map(
                 |(streamed, last)| {
-                    about_log = log_notes(arguments, &options, &mut opened, &streamed, last);
+                    let checked = states.as_ref().map(|states| &states.findings);
+                    about_log =
+                        log_notes(arguments, &options, &mut opened, &streamed, checked, last);
                     streamed
                 },
             ),
@@ -637,12 +639,14 @@ fn show_requests(
     }
 }
 
-/// What the log has besides the entries that were printed, of which `last` was the last.
+/// What the log has besides the entries that were printed, of which `last` was the last. `checked` has
+/// the findings of a check of the whole store, if the command has made one.
 fn log_notes(
     arguments: &Inspect,
     query: &EntryQuery,
     opened: &mut OpenStore,
     streamed: &Streamed,
+    checked: Option<&Findings>,
     last: Option<LogIndex>,
 ) -> String {
     let wants_none = [query.limit, query.last].contains(&Some(0));
@@ -651,6 +655,9 @@ fn log_notes(
     }
     if !arguments.selection.selects_entries() {
         return notes::earlier_note(opened).unwrap_or_default();
+    }
+    if notes::may_lack_entries(opened, query, streamed, checked) {
+        return notes::damage_note(streamed) + &notes::deletion_note(opened, query, last);
     }
     let no_match =
         if streamed.items == 0 { notes::no_match_note(opened, query) } else { String::new() };

@@ -16,6 +16,7 @@ mod rules;
 mod samples;
 mod search;
 mod tables;
+mod unused_logs;
 mod wrong_paths;
 
 use std::fmt::Display;

@@ -76,7 +76,7 @@ pub use files::early_sync::EarlySync;
 pub use limits::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
 pub use log::FastLog;
 #[doc(hidden)]
-pub use log::REDB_LAYOUT_KEY;
+pub use log::{OldLogStamp, REDB_LAYOUT_KEY};
 pub use options::{Fill, Memory, Options, PastCache, Stepping};
 #[doc(hidden)]
 pub use read::follow::{Followed, Follower, Visit};

@@ -24,6 +24,8 @@ pub mod in_place;
 pub mod inspect;
 #[doc(hidden)]
 pub mod keys;
+#[doc(hidden)]
+pub mod layout_file;
 pub mod live;
 pub mod migrate;
 #[doc(hidden)]

@@ -1,9 +1,11 @@
 //! The notes after a list of entries: what it leaves out, and why it may be empty.
 
+use std::ops::ControlFlow;
+
 use crate::inspect::{self, EntryQuery, Streamed};
 use crate::keys::Content;
-use crate::model::{GroupId, LogIndex, Selection};
-use crate::store::OpenStore;
+use crate::model::{Finding, Findings, GroupId, LogIndex, Selection};
+use crate::store::{Format, Level, OpenStore};
 use crate::ui::extent;
 use crate::ui::location;
 use crate::ui::quote::quoted;
@@ -26,6 +28,41 @@ pub fn search_notes(streamed: &Streamed) -> String {
         ));
     }
     text
+}
+
+/// Whether damage may have taken entries, so that the ends of the readable ones say nothing about the log.
+pub fn may_lack_entries(
+    opened: &OpenStore,
+    query: &EntryQuery,
+    streamed: &Streamed,
+    checked: Option<&Findings>,
+) -> bool {
+    let store = opened.store.as_ref();
+    let hides_entries = |finding: &Finding| finding.is_error() && finding.code.corrupts_log();
+    if store.opening_findings().iter().chain(streamed.findings.iter()).any(hides_entries) {
+        return true;
+    }
+    if let Some(checked) = checked {
+        return checked.iter().any(hides_entries);
+    }
+    // Opening a redb file passes over damaged pages. Without a purge mark, only a check can tell them
+    // from a compaction.
+    let state = store.state(&query.group.clone().unwrap_or_default()).unwrap_or_default();
+    let is_unexplained = store.format() == Format::Redb && state.covered_id().is_none();
+    if !is_unexplained || beginning_note(opened, query).is_empty() {
+        return false;
+    }
+    let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
+    checked
+        .is_ok_and(|checked| checked.faults.into_iter().any(|fault| hides_entries(&fault.into())))
+}
+
+/// What to say if a search of a damaged log finds nothing.
+pub fn damage_note(streamed: &Streamed) -> String {
+    if streamed.items > 0 {
+        return String::new();
+    }
+    "note: no readable entry matches, but the damage may hide such entries\n".to_owned()
 }
 
 /// What to say if `query` finds nothing.

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::FastLog;
+use super::old_log_stamp::is_outrun;
 use crate::counters::SyncMeter;
 use crate::error::Error;
 use crate::extended_options::ExtendedOptions;
@@ -49,14 +50,18 @@ impl FastLog {
     /// Opens the log in `dir` of a program that used to keep it at `old`, and returns it with its only
     /// group. If nothing is at `old`, the log, its group and its parent directories are created where
     /// they are missing. Otherwise the log must exist, because a node that starts empty beside
-    /// its unconverted log could vote twice. The contents of `old` are not read.
+    /// its unconverted log could vote twice.
+    ///
+    /// Until the program has appended to a converted log, that log is refused if the data in `old` has
+    /// changed since the conversion. This is not checked if the conversion has left other tables in that
+    /// file, or was made by raftlog 0.8.0 or earlier.
     ///
     /// `redb_layout` is the text of the program's layout file. It is stored in the group's stable key
     /// `raftlog.redb-layout`, so that `raftlog migrate` can roll back a node that never had a redb log.
     ///
     /// # Errors
     /// `NotFound` if something is at `old` and `dir` has no log; `Unsupported` if the log has several
-    /// groups; otherwise as [`FastLog::open_or_create`].
+    /// groups, or if `old` has changed; otherwise as [`FastLog::open_or_create`].
     pub fn on_disk_replacing(
         dir: impl AsRef<Path>,
         old: impl AsRef<Path>,
@@ -183,6 +188,16 @@ impl ExtendedOptions {
                 return Err(Error::Unsupported { path: dir.to_owned(), what });
             }
         };
+        let state = log.state(group).unwrap_or_default();
+        if is_outrun(&OsFs, old, &state).map_err(|error| IoError::new("read", old, error))? {
+            let what = format!(
+                "{} has changed since it was converted, so this FastLog may lack acknowledged \
+                 writes. Verify this FastLog with raftlog, which compares the two logs and \
+                 says which one to keep",
+                old.display()
+            );
+            return Err(Error::Unsupported { path: dir.to_owned(), what });
+        }
         if let Some(layout) = redb_layout {
             log.store_redb_layout(group, layout)?;
         }

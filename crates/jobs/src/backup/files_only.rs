@@ -46,6 +46,16 @@ pub fn has_no_readable_log(
     if fs.list(path).is_err() {
         return Ok(false);
     }
+    finds_no_log(fs, clock, path, options)
+}
+
+/// As [`has_no_readable_log`], but `path` may also be a file.
+pub(super) fn finds_no_log(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    options: &OpenOptions,
+) -> Result<bool, OpenError> {
     // A wrong format or table among the options must not hide a log.
     let usual = OpenOptions { lock_timeout: options.lock_timeout, ..OpenOptions::default() };
     for options in [options, &usual] {

@@ -64,8 +64,6 @@ mod formats;
 mod group;
 mod halves;
 mod joined;
-#[doc(hidden)]
-pub mod layout_file;
 mod loss;
 mod node_files;
 mod other_tables;
@@ -79,6 +77,9 @@ mod source_files;
 mod state_machine;
 mod unconfirmed;
 mod unread;
+
+#[doc(hidden)]
+pub use crate::layout_file;
 
 use std::path::{Path, PathBuf};
 

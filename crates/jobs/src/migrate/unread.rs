@@ -1,12 +1,14 @@
 //! Keeps a migration from building on what raftlog has not understood in a redb file.
 
+use std::ops::ControlFlow;
+
 use crate::migrate::decoded::refuse_rows;
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossKind, Options, Source};
-use crate::model::LogState;
+use crate::model::{Code, LogState, Severity};
 use crate::store::redb::described::{Obstacle, obstacles};
-use crate::store::{Format, Store, StoreError};
+use crate::store::{Format, Level, Store, StoreError};
 
 fn refusal(source: Source<'_>, what: String) -> Error {
     let way_out =
@@ -29,10 +31,22 @@ pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(),
         "the layout does not match the file"
     };
     if doubts.is_empty() {
-        refuse_rows(source, options)
-    } else {
-        Err(refusal(source, format!("{lead}: {}", doubts.join("; "))))
+        return refuse_rows(source, options);
     }
+    // The doubts may only come from rows that damage has taken. The plan refuses the damage itself.
+    if has_damaged_pages(source.store, options)? {
+        return Ok(());
+    }
+    Err(refusal(source, format!("{lead}: {}", doubts.join("; "))))
+}
+
+/// Whether the groups that are copied have damage that no layout could explain.
+fn has_damaged_pages(store: &dyn Store, options: &Options) -> Result<bool, StoreError> {
+    let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(()))?;
+    Ok(checked.faults.iter().any(|fault| {
+        let is_copied = options.group.is_none() || fault.group == options.group;
+        is_copied && fault.code == Code::DAMAGED_DATABASE && fault.severity == Severity::Error
+    }))
 }
 
 /// The loss if the target would lack a term or a vote that the source may have.

@@ -18,6 +18,11 @@ const ABOUT_ROWS: [Rule; 10] = [
     Rule::IMPOSSIBLE_STATE,
 ];
 
+/// Whether `finding` is about what rows mean, which is an interpretation in an application's log.
+pub(crate) fn is_about_rows(finding: &Finding) -> bool {
+    ABOUT_ROWS.contains(&finding.code)
+}
+
 impl NodeState {
     /// Whether `findings` about this node have errors, and each of them is an interpretation.
     pub(crate) fn has_only_interpreted<'f>(
@@ -27,8 +32,6 @@ impl NodeState {
         let errors = Vec::from_iter(findings.into_iter().filter(|finding| finding.is_error()));
         let is_of_application =
             !self.logs.is_empty() && self.logs.iter().all(|log| is_interpreted(&log.state));
-        is_of_application
-            && !errors.is_empty()
-            && errors.iter().all(|error| ABOUT_ROWS.contains(&error.code))
+        is_of_application && !errors.is_empty() && errors.iter().all(|error| is_about_rows(error))
     }
 }

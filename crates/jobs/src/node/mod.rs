@@ -38,6 +38,7 @@ pub use crate::store::servers::{Log, Membership};
 pub use cluster::{Cluster, Hindrance};
 pub(crate) use entries::EntryVisitor;
 pub use identity::{Evidence, Identity};
+pub(crate) use interpretation::is_about_rows;
 pub(crate) use membership::{CHANGES_MAX, MembershipReader};
 pub use opening::{lock_note, watching};
 pub(crate) use reader::{Reader, damage_outside_entries};

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
+use crate::layout_file;
 use crate::model::LogIndex;
 use crate::model::remedy::{Rejoin, Remedy};
 use crate::model::{
@@ -310,7 +311,10 @@ impl<'s> Reader<'s> {
     /// Fails if the state cannot be read.
     pub(crate) fn state(&mut self, group: &GroupId) -> Result<Option<LogState>, StoreError> {
         match self.source.store.state(group) {
-            Ok(state) => Ok(Some(state)),
+            Ok(mut state) => {
+                layout_file::settle_by_stored_layout(&mut state, self.source.store, group);
+                Ok(Some(state))
+            }
             Err(error) => {
                 self.damage.add(fault_if_damage(error)?);
                 Ok(None)

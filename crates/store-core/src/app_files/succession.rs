@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::api::{Format, Store, StoreError};
-use crate::formats::embedded::{entry_at, last_index};
+use crate::formats::embedded::{current_candidate, entry_at, last_index};
 use crate::formats::redb::note::RedbNote;
-use raftlog_model::{EntryKind, GroupId, LogIndex, LogState};
+use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, LogState, Term};
 
 /// Whether a group with this `state` no longer ends where it ended when it was copied to the FastLog in
 /// which it has the state `in_fastlog`. `None` if that FastLog does not record it.
@@ -47,29 +47,126 @@ pub fn is_ahead(log: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> 
 /// Whether giving up `log` for `other` may lose an entry or a vote: `log` is ahead, has diverged, or has
 /// damage that may hide its end.
 pub fn has_own_writes(log: &dyn Store, other: &dyn Store) -> bool {
-    let has_diverged = |group: &GroupId, state: &LogState, other_state: &LogState| {
-        let is_fastlog = log.format() == Format::FastLog;
-        let was_used = has_moved_on(state, if is_fastlog { state } else { other_state });
+    let is_lost = |group: &GroupId, state: &LogState, other_state: &LogState| {
+        Side { log, group, state }.has_own_writes(Side { log: other, group, state: other_state })
+    };
+    is_damaged(log) || any_group(log, other, &is_lost).unwrap_or(true)
+}
+
+/// Which of a redb log and its FastLog has an entry or a vote that the other lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Succession {
+    /// At most the FastLog has one.
+    FastLogIsCurrent,
+    /// Only the redb log has one.
+    FastLogIsOutdated,
+    /// Both have one.
+    Diverged,
+}
+
+impl Succession {
+    /// `None` if damage may hide the end of a log. Unlike [`has_own_writes`], this counts only the writes
+    /// that the files show. A group that only one log has shows none, because groups can be removed.
+    pub fn of(old: &dyn Store, fastlog: &dyn Store) -> Option<Succession> {
+        if is_damaged(old) || is_damaged(fastlog) {
+            return None;
+        }
+        let old_groups = BTreeSet::from_iter(old.groups().ok()?);
+        let mut old_has_writes = false;
+        let mut fastlog_has_writes = false;
+        for group in fastlog.groups().ok()?.iter().filter(|group| old_groups.contains(group)) {
+            let old = Side { log: old, group, state: &old.state(group).ok()? };
+            let copy = Side { log: fastlog, group, state: &fastlog.state(group).ok()? };
+            old_has_writes |= has_written_since(old, copy);
+            fastlog_has_writes |= is_needed_beside(copy, old);
+        }
+        Some(match (old_has_writes, fastlog_has_writes) {
+            (false, _) => Succession::FastLogIsCurrent,
+            (true, false) => Succession::FastLogIsOutdated,
+            (true, true) => Succession::Diverged,
+        })
+    }
+}
+
+/// A group in one of two logs.
+#[derive(Clone, Copy)]
+struct Side<'s> {
+    log: &'s dyn Store,
+    group: &'s GroupId,
+    state: &'s LogState,
+}
+
+impl Side<'_> {
+    fn entry(self, index: LogIndex) -> Option<Entry> {
+        entry_at(self.log, self.group, index)
+    }
+
+    fn last_term(self) -> Option<Term> {
+        Some(self.entry(last_index(self.state)?)?.term)
+    }
+
+    /// Whether `other` has another entry at `index`. `None` unless both have an entry there.
+    fn differs_at(self, other: Side<'_>, index: LogIndex) -> Option<bool> {
+        let own = self.entry(index)?;
+        let others = other.entry(index)?;
+        let are_read_alike = self.state.schema == other.state.schema;
+        let differs = own.term != others.term || own.payload_bytes() != others.payload_bytes();
+        Some(are_read_alike && differs)
+    }
+
+    fn has_own_writes(self, other: Side<'_>) -> bool {
+        if is_further(self.state, other.state) {
+            return true;
+        }
+        let is_fastlog = self.log.format() == Format::FastLog;
+        let was_used = has_moved_on(self.state, if is_fastlog { self.state } else { other.state });
         // A later leader may have replaced the last entries of a log that was never used again.
-        let Some(last) = last_index(state).filter(|_| was_used != Some(false)) else {
+        let Some(last) = last_index(self.state).filter(|_| was_used != Some(false)) else {
             return false;
         };
-        match (entry_at(log, group, last), entry_at(other, group, last)) {
-            (Some(own), Some(others)) => {
-                let are_read_alike = state.schema == other_state.schema;
-                are_read_alike
-                    && (own.term != others.term || own.payload_bytes() != others.payload_bytes())
-            }
-            // A rollback carries the entries of a FastLog into the old log, which may have purged them
-            // since. Nothing carries them the other way.
-            _ => !is_fastlog && was_used == Some(true) && last_index(other_state) != Some(last),
-        }
-    };
-    let is_lost = |group: &GroupId, state: &LogState, other_state: &LogState| {
-        is_further(state, other_state) || has_diverged(group, state, other_state)
-    };
-    let is_damaged = log.opening_findings().iter().any(|finding| finding.is_error());
-    is_damaged || any_group(log, other, &is_lost).unwrap_or(true)
+        // A rollback carries the entries of a FastLog into the old log, which may have purged them
+        // since. Nothing carries them the other way.
+        let is_unmatched =
+            !is_fastlog && was_used == Some(true) && last_index(other.state) != Some(last);
+        self.differs_at(other, last).unwrap_or(is_unmatched)
+    }
+}
+
+/// Whether the `old` log has got an entry or a vote since the conversion that its `copy` lacks.
+fn has_written_since(old: Side<'_>, copy: Side<'_>) -> bool {
+    if has_later_term(old.state, copy.state) {
+        return true;
+    }
+    match has_moved_on(old.state, copy.state) {
+        Some(false) => false,
+        Some(true) => old.has_own_writes(copy) || has_other_vote(old.state, copy.state),
+        None => last_index(old.state) > last_index(copy.state),
+    }
+}
+
+/// Whether the FastLog `copy` has an entry or a vote that the `old` log lacks, and has not superseded.
+fn is_needed_beside(copy: Side<'_>, old: Side<'_>) -> bool {
+    // An application that has started without its log has begun another history.
+    let first = copy.state.bounds.map(IndexRange::first);
+    if first.and_then(|first| copy.differs_at(old, first)) == Some(true) {
+        return true;
+    }
+    let is_unused = has_moved_on(copy.state, copy.state) == Some(false)
+        && !has_later_term(copy.state, old.state);
+    // The old log gets shorter if a later leader replaces its last entries, or a snapshot all of them.
+    let is_superseded = old.last_term().zip(copy.last_term()).is_some_and(|(old, own)| old > own)
+        || old.state.hard.commit >= last_index(copy.state);
+    !(is_unused && is_superseded) && copy.has_own_writes(old)
+}
+
+fn has_other_vote(state: &LogState, other: &LogState) -> bool {
+    let vote = current_candidate(&state.hard);
+    let is_comparable = state.schema == other.schema && state.hard.term == other.hard.term;
+    is_comparable && vote.is_some() && vote != current_candidate(&other.hard)
+}
+
+fn is_damaged(log: &dyn Store) -> bool {
+    log.opening_findings().iter().any(|finding| finding.is_error())
 }
 
 /// Whether `copy` is an earlier state of `original`: it has nothing of its own, and they share a command.
@@ -90,9 +187,12 @@ pub fn is_earlier_copy(copy: &dyn Store, original: &dyn Store) -> bool {
 }
 
 fn is_further(state: &LogState, other: &LogState) -> bool {
+    last_index(state) > last_index(other) || has_later_term(state, other)
+}
+
+fn has_later_term(state: &LogState, other: &LogState) -> bool {
     // Without its layout, a redb log may not show its term.
-    let has_later_term = other.hard.term.is_some() && state.hard.term > other.hard.term;
-    last_index(state) > last_index(other) || has_later_term
+    other.hard.term.is_some() && state.hard.term > other.hard.term
 }
 
 /// Whether `test` holds for a group of `log`, with its state there and in `other`.

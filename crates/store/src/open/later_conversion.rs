@@ -1,17 +1,29 @@
-//! Notices that an application has gone on with the other log of a conversion side by side.
+//! Notices that an application has gone on with the other log of a conversion.
 //!
 //! Of a redb log and its FastLog, raftlog chooses the redb log. But only the application knows which
-//! one it opens.
+//! one it opens, so each of the two is compared with the other.
 
+use std::io::ErrorKind;
 use std::path::Path;
+use std::sync::Arc;
 
-use crate::api::{Format, OpenOptions, OpeningWatch, StoreError, leftover, place_of};
-use crate::open::app_files::{has_own_writes, is_same_place, usual_fastlog};
+use crate::api::{
+    Format, OpenOptions, OpeningWatch, Store, StoreError, leftover, place_of, unwatched,
+};
+use crate::formats::redb::described::ConfirmedLayout;
+use crate::open::app_files::{
+    AppFiles, Succession, has_own_writes, has_same_last_entries, is_same_place, is_source_of,
+    usual_fastlog,
+};
 use crate::open::{Found, Input, OpenStore, Opener, recognise};
 use crate::servers::original_of;
+use crate::target::placeholder::Placeholder;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Finding, Rule, Severity};
-use raftlog_vfs::Fs;
+use raftlog_vfs::{Clock, Fs, parent_of};
+
+/// The name of the remedy for two logs of which neither can replace the other.
+const CHOOSE_LOG: &str = "choose-log";
 
 /// Sets [`Recognised::later_log`](crate::servers::Recognised::later_log) if `opened` is a redb log, and a
 /// FastLog that was taken for its unused copy may be ahead of it.
@@ -27,6 +39,7 @@ pub(super) fn note_later_conversion(
         return Ok(());
     }
     let options = &OpenOptions { alone: true, ..OpenOptions::default() };
+    let log = description.store.as_path();
     let mut put_back = None;
     for finding in &mut description.findings {
         let is_stray = (finding.code, finding.severity) == (Rule::STRAY_FILES, Severity::Warning);
@@ -35,7 +48,7 @@ pub(super) fn note_later_conversion(
             continue;
         }
         // Release 0.4.0 rolled such a FastLog back to a redb file of the same name.
-        let is_named_so = *place.file == usual_fastlog(&description.store);
+        let is_named_so = *place.file == usual_fastlog(log);
         let found = match recognise(opener.fs, &place.file, options) {
             Ok(Found::Store(found)) if found.format == Format::FastLog || is_named_so => {
                 Found::Store(found)
@@ -43,43 +56,158 @@ pub(super) fn note_later_conversion(
             _ => continue,
         };
         let other = Opener { options, ..opener }.open_found(&place.file, found, watch);
-        match other.map_err(StoreError::from) {
-            Ok(other) if !has_own_writes(other.store.as_ref(), store.as_ref()) => continue,
+        let other = match other.map_err(StoreError::from) {
             Err(StoreError::Stopped) => return Err(StoreError::Stopped),
-            Ok(other) => {
-                put_back =
-                    put_back.or(put_back_fault(opener.fs.as_ref(), &description.store, &other))
-            }
             // A log that is locked or cannot be opened may be ahead too.
-            Err(_) => {}
+            other => other.ok(),
+        };
+        let mut remedy = find_log();
+        if let Some(other) = other {
+            let fs = opener.fs.as_ref();
+            // The FastLog may also be that of another shard.
+            let files = Input::from(&other).app_files(fs).filter(|files| {
+                files.old_log.as_ref().is_some_and(|old_log| is_same_place(fs, old_log, log))
+            });
+            let succession =
+                files.as_ref().and_then(|_| Succession::of(store.as_ref(), other.store.as_ref()));
+            match succession {
+                Some(Succession::Diverged) => {
+                    put_back = Some(divergence(log, &place.file));
+                    remedy = choose_log();
+                }
+                Some(Succession::FastLogIsOutdated) => continue,
+                _ if !has_own_writes(other.store.as_ref(), store.as_ref()) => continue,
+                _ if files.as_ref().is_some_and(had_placeholder) => {
+                    let may_lose_writes = has_own_writes(store.as_ref(), other.store.as_ref());
+                    remedy = if may_lose_writes { choose_log() } else { keep_fastlog(log) };
+                    let found = replaced_placeholder(log, &place.file).with_remedy(remedy.clone());
+                    put_back = put_back.or(Some(found));
+                }
+                _ => {}
+            }
         }
-        let explanation =
-            format!("a log that may have later writes than {}", description.store.display());
-        let step = "Find out which log the application opens, and specify that log by its path";
-        *finding = leftover(&place.file, place.len_bytes, &explanation)
-            .with_remedy(Remedy::from(Procedure::sentence("find-log", Loss::Nothing, step)));
+        let explanation = format!("a log that may have later writes than {}", log.display());
+        *finding = leftover(&place.file, place.len_bytes, &explanation).with_remedy(remedy);
         description.later_log = Some(place.file.to_path_buf());
     }
     description.findings.extend(put_back);
     Ok(())
 }
 
-/// The warning for an outdated redb `log` that has the place of the placeholder of this later `fastlog`.
-fn put_back_fault(fs: &dyn Fs, log: &Path, fastlog: &OpenStore) -> Option<Finding> {
-    let files = Input::from(fastlog).app_files(fs)?;
-    if !files.record?.has_placeholder || !is_same_place(fs, &files.old_log?, log) {
+/// What is wrong at the path of the log that the FastLog `opened` has replaced. `None` for other formats.
+pub fn check_old_log(fs: &Arc<dyn Fs>, clock: &dyn Clock, opened: &OpenStore) -> Option<Finding> {
+    let files = Input::from(opened).app_files(fs.as_ref())?;
+    let old_log = files.old_log.as_deref()?;
+    let is_of_other_node = files.is_detached || files.is_beside_original;
+    if is_of_other_node || Placeholder::at(fs.as_ref(), old_log).is_some() {
         return None;
     }
+    // The FastLog has taken the path of the old log.
+    if is_same_place(fs.as_ref(), old_log, &files.fastlog) {
+        return None;
+    }
+    if fs.symlink_metadata(old_log).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+        return had_placeholder(&files).then(|| missing_placeholder(old_log));
+    }
+
+    let fastlog = opened.store.as_ref();
+    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
+    let options = ConfirmedLayout::added_to(ConfirmedLayout::of(fastlog, None).as_ref(), &alone);
+    let old = OpenStore::open(fs, clock, old_log, &options, &mut unwatched).ok()?;
+    if old.description.format != Format::Redb {
+        return None;
+    }
+    // A conversion into another directory may be a trial, which has writes that nobody needs.
+    let is_in_node = is_same_place(fs.as_ref(), parent_of(old_log), parent_of(&files.fastlog))
+        || (had_placeholder(&files) && files.original.is_none());
+    match Succession::of(old.store.as_ref(), fastlog)? {
+        Succession::FastLogIsCurrent => None,
+        Succession::FastLogIsOutdated => Some(outdated(&old, &files.fastlog, fastlog)),
+        Succession::Diverged if is_in_node => Some(divergence(old_log, &files.fastlog)),
+        Succession::Diverged => {
+            Some(divergence(old_log, &files.fastlog).as_severity(Severity::Info))
+        }
+    }
+}
+
+/// Whether `finding` says that a redb log and its FastLog each have writes that the other lacks.
+pub fn is_divergence(finding: &Finding) -> bool {
+    let is_choice =
+        matches!(finding.remedy(), Some(Remedy::Procedure(remedy)) if remedy.name == CHOOSE_LOG);
+    is_choice && (finding.code, finding.severity) == (Rule::HARMFUL_START, Severity::Warning)
+}
+
+fn had_placeholder(files: &AppFiles) -> bool {
+    files.record.as_ref().is_some_and(|record| record.has_placeholder)
+}
+
+/// This is no error, because each log is intact, and can be backed up, converted and restored.
+fn divergence(old_log: &Path, fastlog: &Path) -> Finding {
+    let found = format!(
+        "this log and {} each have entries or a vote that the other lacks",
+        fastlog.display()
+    );
+    Finding::note(Rule::HARMFUL_START, found)
+        .at(place_of(old_log))
+        .as_severity(Severity::Warning)
+        .with_remedy(choose_log())
+}
+
+fn replaced_placeholder(old_log: &Path, fastlog: &Path) -> Finding {
     let found = format!(
         "this log has replaced the placeholder of {}, but lacks writes of that FastLog",
-        files.fastlog.display()
+        fastlog.display()
     );
-    let step = "Keep the log that the node used last, and move the other out of the directory";
-    let remedy = Remedy::from(Procedure::sentence("find-log", Loss::Nothing, step));
-    Some(
-        Finding::note(Rule::HARMFUL_START, found)
-            .at(place_of(log))
-            .as_severity(Severity::Warning)
-            .with_remedy(remedy),
-    )
+    Finding::note(Rule::HARMFUL_START, found).at(place_of(old_log)).as_severity(Severity::Warning)
+}
+
+fn missing_placeholder(path: &Path) -> Finding {
+    let found = "the placeholder is missing, so the redb build would start with an empty log";
+    let step = "Start only the FastLog build of the application on this node";
+    Finding::note(Rule::STRAY_FILES, found)
+        .at(place_of(path))
+        .as_severity(Severity::Info)
+        .with_remedy(Remedy::from(Procedure::sentence("keep-fastlog", Loss::Nothing, step)))
+}
+
+/// This is only a note, because the application may go on with the `old` log.
+fn outdated(old: &OpenStore, path: &Path, fastlog: &dyn Store) -> Finding {
+    let old_log = old.description.store.display();
+    let found = format!("this FastLog is outdated: {old_log} has later writes");
+    // The old log may have purged the entries that would show that it has those of the FastLog.
+    let is_contained = is_source_of(fastlog, fastlog)
+        || has_same_last_entries(fastlog, old.store.as_ref()) == Some(true);
+    let loss = if is_contained { Loss::Nothing } else { Loss::LaterWrites };
+    let step = format!(
+        "Before the FastLog build starts, move this FastLog out of the directory, and convert \
+         {old_log} again"
+    );
+    Finding::note(Rule::STRAY_FILES, found)
+        .at(place_of(path))
+        .as_severity(Severity::Info)
+        .with_remedy(Remedy::from(Procedure::sentence("convert-again", loss, &step)))
+}
+
+fn find_log() -> Remedy {
+    let step = "Find out which log the application opens, and specify that log by its path";
+    Remedy::from(Procedure::sentence("find-log", Loss::Nothing, step))
+}
+
+fn keep_fastlog(old_log: &Path) -> Remedy {
+    let step = format!(
+        "Move {} out of the directory, and start only the FastLog build of the application",
+        old_log.display()
+    );
+    Remedy::from(Procedure::sentence("find-log", Loss::Nothing, &step))
+}
+
+fn choose_log() -> Remedy {
+    let steps = [
+        "Do not start the node, and do not delete either log",
+        "If there are other voters, wait until they have a leader, and let this node rejoin under a \
+         new id",
+        "A sole voter loses the writes that only the other log has, whichever log it keeps",
+        "To choose, inspect each log by its path, and move the other log out of the directory",
+    ];
+    Remedy::from(Procedure::sentences(CHOOSE_LOG, Loss::OwnCopyOrLaterWrites, steps))
 }

@@ -48,6 +48,8 @@ pub use error::{Cause, OpenError};
 pub use hidden_log::hidden_log;
 #[doc(hidden)]
 pub use kept_logs::{kept_beside, kept_log};
+#[doc(hidden)]
+pub use later_conversion::{check_old_log, is_divergence};
 
 #[doc(hidden)]
 pub use {

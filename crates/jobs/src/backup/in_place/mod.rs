@@ -113,6 +113,9 @@ impl Unpacked<'_> {
             return self.replace_unread(fs, clock, node, path, &own, observer);
         }
         let backup = NodeLogs::read(self.fs, clock, self.path, options, Level::Quick, observer)?;
+        if backup.furthest().is_none() && self.is_unrecognised(clock, options)? {
+            return self.replace_unread(fs, clock, node, path, &own, observer);
+        }
         self.refuse_damaged(&backup)?;
         let backup = backup
             .furthest()

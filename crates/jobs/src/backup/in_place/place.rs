@@ -222,6 +222,15 @@ impl Place {
         }
     }
 
+    /// As [`Place::of_directory`], for a backup of one file that belongs at `path`.
+    pub fn of_file(fs: &dyn Fs, path: &Path, unpacked: &Path) -> Place {
+        let file = absolute(fs, path);
+        let directory = Place::of_directory(fs, parent_of(&file), unpacked);
+        let mut files = NodeFiles::around(&directory.top, &file);
+        files.ignore_names();
+        Place { log: file.clone(), root: file, is_log_named: true, files, ..directory }
+    }
+
     /// Whether the server itself follows a link at `path`, to a log or state on another disk. The files
     /// of a backup are written behind no other link.
     pub fn is_followed(&self, path: &Path) -> bool {

@@ -1,4 +1,4 @@
-//! Plans the restore of a backup in which raftlog reads no log. Any file may be a part of that log, so the
+//! Plans the restore of a backup in which raftlog reads no log. Any file may be a part of that log, so a
 //! directory is replaced as a whole.
 
 use std::collections::BTreeSet;
@@ -6,21 +6,24 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::backup::files_only::{files_below, has_files, has_no_readable_log, refuse_in_use};
+use crate::backup::files_only::{
+    files_below, finds_no_log, has_files, has_no_readable_log, refuse_in_use,
+};
 use crate::backup::in_place::actions::Actions;
 use crate::backup::in_place::place::Place;
 use crate::backup::in_place::{Error, Replacement, Unpacked, later_files};
 use crate::backup::manifest::{NAMES_MAX, NotPacked};
-use crate::backup::{self, begins_as_backup, is_named_as_tar};
+use crate::backup::{self, VerdictFinding, begins_as_backup, is_named_as_tar};
 use crate::change::{Goal, Node};
 use crate::event::Observer;
 use crate::model::Severity;
 use crate::model::change::Action;
+use crate::node::is_about_rows;
 use crate::node::logs::NodeLogs;
 use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
 use crate::store::servers::owner_of_directory;
-use crate::store::{OpenOptions, StoreError};
+use crate::store::{OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, FileKind, Fs};
 
 impl Unpacked<'_> {
@@ -43,7 +46,27 @@ impl Unpacked<'_> {
         Ok(has_no_readable_log(self.fs, clock, self.path, options)?)
     }
 
-    /// Plans the change to the directory `named`, which has the logs `own`.
+    /// Whether raftlog only fails to recognise an application's log in the backup. Other options or another
+    /// release may have read that log when the backup was made, and may have misjudged its rows.
+    pub(super) fn is_unrecognised(
+        &self,
+        clock: &dyn Clock,
+        options: &OpenOptions,
+    ) -> Result<bool, StoreError> {
+        let product = self.manifest.layout.as_ref().and_then(|node| Owner::with_id(&node.product));
+        if product.is_some_and(|server| server.is_known) {
+            return Ok(false);
+        }
+        let verdict = &self.manifest.verdict;
+        let mut errors = Vec::from_iter(verdict.findings.iter().map(VerdictFinding::read));
+        errors.retain(|finding| finding.is_error());
+        if verdict.is_damaged() && (errors.is_empty() || !errors.iter().all(is_about_rows)) {
+            return Ok(false);
+        }
+        Ok(finds_no_log(self.fs, clock, self.path, options)?)
+    }
+
+    /// Plans the change to the directory or file `named`, which has the logs `own`.
     pub(super) fn replace_unread(
         &self,
         fs: &Arc<dyn Fs>,
@@ -54,9 +77,19 @@ impl Unpacked<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Replacement, Error> {
         let fs = fs.as_ref();
-        let place = Place::of_directory(fs, named, self.path);
-        self.refuse_other_directory(fs, &place.root, own)?;
+        let is_one_file = self.fs.list(self.path).is_err();
+        let place = if is_one_file {
+            Place::of_file(fs, &self.path_of_file(fs, named)?, self.path)
+        } else {
+            Place::of_directory(fs, named, self.path)
+        };
+        self.refuse_other_node(fs, &place.top, own)?;
         let mut files = Vec::from_iter(files_below(fs, &place.root));
+        if is_one_file {
+            files.extend(fs.metadata(&place.root).ok().map(|_| place.root.clone()));
+        } else {
+            self.refuse_other_directory(fs, &place.root, own)?;
+        }
         let is_excluded = later_files::exclusion_test(&place, self);
         files.retain(|file| !file.ancestors().any(&is_excluded));
         refuse_in_use(fs, clock, &files, Duration::ZERO).map_err(|error| match error {
@@ -73,8 +106,12 @@ impl Unpacked<'_> {
                 link.display()
             )));
         }
-        let replaces_data = has_data(fs, &place.root);
-        if replaces_data {
+        let replaces_data = if is_one_file {
+            !files.is_empty() || !own.paths.is_empty()
+        } else {
+            has_data(fs, &place.root)
+        };
+        if replaces_data && !is_one_file {
             for path in std::mem::take(&mut actions.unmatched) {
                 let must_stay = |path: &Path| is_excluded(path) || self.must_stay(fs, &place, path);
                 set_aside(fs, path, &must_stay, &mut actions.list);
@@ -91,11 +128,26 @@ impl Unpacked<'_> {
         Ok(Replacement { change, findings })
     }
 
-    /// Everything that the backup lacks is moved away, so a wrong path must not pass.
-    fn refuse_other_directory(&self, fs: &dyn Fs, dir: &Path, own: &NodeLogs) -> Result<(), Error> {
-        if fs.list(dir).is_err() {
-            return Err(Error::Misfit("it is the backup of a whole directory".to_owned()));
+    /// Where the only file of the backup belongs, if the operator has `named` it or its directory.
+    fn path_of_file(&self, fs: &dyn Fs, named: &Path) -> Result<PathBuf, Error> {
+        if fs.list(named).is_err() {
+            return Ok(named.to_owned());
         }
+        let name = Path::new(&self.manifest.source).file_name();
+        let path = name.map(|name| named.join(name)).filter(|path| fs.list(path).is_err());
+        // Nothing shows which of several files the backup replaces, or in which folder it belongs.
+        path.filter(|path| fs.symlink_metadata(path).is_ok() || !has_data(fs, named)).ok_or_else(
+            || {
+                Error::Misfit(format!(
+                    "it has no file {:?}; specify the file that the backup replaces",
+                    self.manifest.source
+                ))
+            },
+        )
+    }
+
+    /// Refuses a `dir` that belongs to a server, which could not use the files of the backup.
+    fn refuse_other_node(&self, fs: &dyn Fs, dir: &Path, own: &NodeLogs) -> Result<(), Error> {
         let server = own.furthest().and_then(|log| log.node.server);
         if let Some(server) = server.filter(|server| server.is_known) {
             return Err(Error::Foreign(format!(
@@ -112,6 +164,14 @@ impl Unpacked<'_> {
                 "raftlog reads no log in it, but the node has files of {}",
                 server.name
             )));
+        }
+        Ok(())
+    }
+
+    /// Everything that the backup lacks is moved away, so a wrong path must not pass.
+    fn refuse_other_directory(&self, fs: &dyn Fs, dir: &Path, own: &NodeLogs) -> Result<(), Error> {
+        if fs.list(dir).is_err() {
+            return Err(Error::Misfit("it is the backup of a whole directory".to_owned()));
         }
         if own.paths.len() > 1 && !resolved(fs, dir).ends_with(&self.manifest.source) {
             return Err(Error::Misfit("it holds several logs".to_owned()));

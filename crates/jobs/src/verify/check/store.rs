@@ -8,7 +8,7 @@ use crate::model::{AppendInstant, Finding, IndexRange, LogIndex};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
 use crate::state_store::LiveCopy;
-use crate::store::open::{Opener, snapshot_folders};
+use crate::store::open::{Opener, check_old_log, is_divergence, snapshot_folders};
 use crate::store::servers::Advisor;
 use crate::store::{Found, Input, Level, OpenError, OpenStore};
 use crate::verify::{
@@ -41,7 +41,17 @@ impl Check<'_> {
             outcome.add([finding].into_iter().collect());
         }
 
+        if location.is_real_disk() && !request.open.alone {
+            outcome.add(check_old_log(self.fs, self.clock, &opened).into_iter().collect());
+        }
+
         report.start = self.predict_start(source, &node, location);
+        // A known server opens one of the two logs in any case.
+        let has_server = report.start.as_ref().is_some_and(|start| start.server.is_some());
+        let divergence = outcome.findings.iter().find(|finding| is_divergence(finding));
+        if let Some(finding) = divergence.filter(|_| location.is_real_disk() && !has_server) {
+            report.start = Some(Start::prevented_by(finding, None));
+        }
         // The files that differ from the manifest may be those that the server needs.
         if !manifest_findings.is_sound() {
             report.start.take_if(|start| start.answer == Answer::Yes);

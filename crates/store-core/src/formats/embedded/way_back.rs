@@ -233,6 +233,10 @@ impl<'s> WayBack<'s> {
         }
         let read = |index| self.row_at(adapter.as_ref(), group, index);
         let given = self.instructions.layout.as_ref();
+        // The store has read the keys by the recorded layout, which the given layout may correct.
+        if adapter.is_none() && given.is_some() {
+            state.hard = self.store.own_hard_state(group).unwrap_or(state.hard);
+        }
         let returning =
             with_lookup(read, |lookup| described::Returning::new(state, given, lookup))?;
         let Some(mut returning) = returning else { return Ok(None) };

@@ -17,12 +17,15 @@ use crate::api::{
 };
 use crate::formats::embedded::GroupLayout;
 use crate::formats::fastlog::{PROFILE, store_error};
+use crate::formats::redb::described::settle_vote;
 use raftlog_fastlog::format::{EntryView, Settings};
 use raftlog_fastlog::policy::{Flush, Promise, QUEUE_ENTRIES, Strategy};
 use raftlog_fastlog::{
     Error, Followed, Follower, LogView, PlacedEntry, RecordView, SpanVisitor, Standing,
 };
-use raftlog_model::{Durability, Fault, GroupId, IndexRange, LogState, Place, SharedBytes};
+use raftlog_model::{
+    Durability, Fault, GroupId, HardState, IndexRange, LogState, Place, SharedBytes,
+};
 use raftlog_vfs::{Fs, Vfs};
 
 /// A FastLog directory, opened for reading. Unless it was opened with `live`, no writer can open it
@@ -177,10 +180,7 @@ impl LogSource for FastLogStore {
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         let mut state = self.view.state(group).ok_or_else(|| self.no_such_group())?;
-        // A program may keep its vote only in its own record.
-        if let Some(layout) = GroupLayout::in_store(&state, self, group) {
-            layout.settle(&mut state);
-        }
+        settle_vote(&mut state, self, group, None);
         Ok(state)
     }
 
@@ -238,6 +238,10 @@ impl RecordScan for FastLogStore {
 impl Store for FastLogStore {
     fn durability(&self) -> Option<Durability> {
         self.view.anchor().map(|anchor| anchor.settings.level)
+    }
+
+    fn own_hard_state(&self, group: &GroupId) -> Option<HardState> {
+        self.view.state(group).map(|state| state.hard)
     }
 
     fn format(&self) -> Format {

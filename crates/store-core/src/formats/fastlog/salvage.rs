@@ -26,6 +26,7 @@ use crate::api::{
 use crate::codec::ValueCodec;
 use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::fastlog::{FastLogStore, is_archive};
+use crate::formats::redb::described::settle_vote;
 use crate::io::window::{Source, Window};
 use crate::salvage::{
     CorrectedView, Remnant, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept, usable_run,
@@ -675,9 +676,7 @@ impl Salvage for FastLogSalvage {
         state.bounds = self.groups.get(group).and_then(|it| it.kept);
         self.fit_to_bounds(&mut state);
         // If the group's schema is lost, only the entries that are kept show the codec of its vote.
-        if let Some(layout) = GroupLayout::in_store(&state, &self.store, group) {
-            layout.settle(&mut state);
-        }
+        settle_vote(&mut state, &self.store, group, None);
         state
     }
 

@@ -34,7 +34,7 @@ use crate::formats::redb::survey::{ReadPage, survey};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::{length, scan};
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Fault, GroupId, IndexRange, LogState};
+use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState};
 use raftlog_vfs::Held;
 
 /// The count of a check that says how many persistent savepoints a file has. Absent if it has none.
@@ -271,6 +271,10 @@ impl Store for RedbStore {
             Log::Named(assigned, _) => assigned.encoding_doubt(),
             Log::Described(log) => log.mark_without_term(),
         }
+    }
+
+    fn stamp(&self, last_index: LogIndex) -> Option<raftlog_fastlog::OldLogStamp> {
+        Some(self.header.stamp(last_index.0))
     }
 
     fn unread(&self) -> Unread {

@@ -18,6 +18,7 @@ mod key;
 mod layout;
 mod log;
 mod marks;
+mod newest_vote;
 mod optional;
 mod parts;
 mod reading;
@@ -33,6 +34,8 @@ pub use confirmed::ConfirmedLayout;
 pub use layout::LogLayout;
 #[doc(hidden)]
 pub use layout::{LayoutPart, VALUE_CHARS_MAX, shortened};
+#[doc(hidden)]
+pub use newest_vote::settle_vote;
 pub use recorded::{RecordedLayout, SCHEMA_NAME};
 pub use way_back::{Obstacle, obstacles};
 

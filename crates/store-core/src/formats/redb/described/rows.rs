@@ -107,13 +107,14 @@ impl LogTable {
         self.table.walk(pages, LOG_PAGE_NAME)
     }
 
-    /// The indexes of each group. Entries whose keys name no group are in the unnamed one.
-    pub fn spans(&self, pages: &Pages) -> Result<BTreeMap<GroupId, Span>, StoreError> {
+    /// The indexes of each group. Entries whose keys name no group are in the unnamed one. The second
+    /// value says whether damaged pages have hidden rows.
+    pub fn spans(&self, pages: &Pages) -> Result<(BTreeMap<GroupId, Span>, bool), StoreError> {
         if let Some(span) = self.span_of_plain_log(pages)? {
-            return Ok([(GroupId::Unnamed, span)].into());
+            return Ok(([(GroupId::Unnamed, span)].into(), false));
         }
         let mut spans: BTreeMap<GroupId, Span> = BTreeMap::new();
-        visit_rows(self.walk(pages), |leaf, row| {
+        let faults = visit_rows(self.walk(pages), |leaf, row| {
             if let Some((group, index)) = self.entry_key(leaf.key(row)) {
                 let first = Span { range: IndexRange::single(index), rows: 1 };
                 let span = spans.entry(group.map(KeyGroup::id).unwrap_or_default());
@@ -125,7 +126,10 @@ impl LogTable {
                 ControlFlow::Continue(())
             }
         })?;
-        if spans.len() > GROUPS_MAX { Err(too_many_groups(pages)) } else { Ok(spans) }
+        if spans.len() > GROUPS_MAX {
+            return Err(too_many_groups(pages));
+        }
+        Ok((spans, !faults.is_empty()))
     }
 
     /// Most tables hold one log without holes and nothing else. Their two ends and the number of

@@ -72,6 +72,11 @@ impl Returning {
         self.description.layout.has_table(&name.replacen("{}", GROUP, 1))
     }
 
+    /// The HardState that the application's records have before the rollback updates them.
+    pub fn recorded_hard_state(&self) -> raftlog_model::HardState {
+        Records { description: &self.description, stable: &self.state.stable }.hard_state()
+    }
+
     pub fn unplaced(&self) -> Option<&str> {
         self.unplaced.as_deref()
     }

@@ -197,7 +197,8 @@ impl Found {
         if !log.key.has_group() {
             self.groups.entry(in_name.clone()).or_default();
         }
-        for (in_key, span) in log.spans(pages)? {
+        let (spans, has_hidden_rows) = log.spans(pages)?;
+        for (in_key, span) in spans {
             if !log.key.is_ordered() && !span.is_dense() {
                 let what = format!(
                     "the keys of {} are not in the order of their numbers, and most numbers between them are missing",
@@ -210,7 +211,8 @@ impl Found {
             self.groups.entry(group).or_default().rows = Some(rows);
             count += span.rows;
         }
-        Ok(count)
+        // The rows of a damaged page are not known to be another program's.
+        Ok(if has_hidden_rows { table.definition.rows } else { count })
     }
 
     /// Adds the rows of one record: one for each group. Returns their number.

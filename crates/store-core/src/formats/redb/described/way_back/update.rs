@@ -5,6 +5,7 @@ use crate::formats::embedded::current_candidate;
 use crate::formats::redb::described::field::{Field, Form, Step, Value};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::{Record, Role};
+use crate::formats::redb::described::newest_vote::has_newest_vote;
 use crate::formats::redb::described::parts::Part;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::{Records, value_of, value_words};
@@ -82,9 +83,7 @@ impl<'u> Update<'u> {
             format!("term {} and vote {}", hard.term.unwrap_or_default(), value_words(&vote))
         };
         // A program may also save a newer vote in its own record, and not in the HardState.
-        let has_vote = found.term > wanted.term
-            || found.term == wanted.term && current_candidate(wanted).is_none()
-            || shown(&found) == shown(wanted);
+        let has_vote = has_newest_vote(&found, wanted) || shown(&found) == shown(wanted);
         match has_vote {
             true => Ok(obstacle),
             false => Err(format!(

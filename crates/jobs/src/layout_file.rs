@@ -2,9 +2,10 @@
 
 use toml::de::{DeTable, DeValue};
 
-use crate::model::LogState;
+use crate::model::{GroupId, LogState};
+use crate::store::embedded::GroupLayout;
 use crate::store::redb::described::{
-    ConfirmedLayout, LayoutPart, LogLayout, VALUE_CHARS_MAX, shortened,
+    ConfirmedLayout, LayoutPart, LogLayout, VALUE_CHARS_MAX, settle_vote, shortened,
 };
 use crate::store::redb::other_tables::LAYOUT_KEY;
 use crate::store::{Format, OpenOptions, Store};
@@ -19,6 +20,19 @@ const SIMILARITY_MIN: f64 = 0.6;
 /// The layout file that the program has given to a group.
 pub fn text_in(state: &LogState) -> Option<&[u8]> {
     state.stable.get(LAYOUT_KEY).map(|value| &*value.bytes)
+}
+
+/// Reads the term and vote of a group by the layout file that the program has given to it, as a rollback
+/// does. A node that was never on redb has no other layout.
+pub fn settle_by_stored_layout(state: &mut LogState, store: &dyn Store, group: &GroupId) {
+    // An adapter writes the HardState itself.
+    if GroupLayout::of(state).is_some() {
+        return;
+    }
+    let Some(layout) = text_in(state).and_then(|text| parse(text).ok()) else { return };
+    let Some(own) = store.own_hard_state(group) else { return };
+    state.hard = own;
+    settle_vote(state, store, group, Some(&layout));
 }
 
 /// The layout of the node's redb log, as far as `store`, which was opened with `options`, confirms one.
