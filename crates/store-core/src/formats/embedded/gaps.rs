@@ -359,7 +359,7 @@ impl<'d> Departure<'d> {
         let mark = match description {
             Some(description) if description.layout.has_purge_mark() => return None,
             Some(_) => Ok(None),
-            None => old.current_mark(),
+            None => old.current_mark(&Default::default()),
         };
         match mark {
             Ok(None) if old.needs_no_mark() || old.snapshot_index().is_none() => None,

@@ -1,12 +1,17 @@
 //! The record in which a store of raft-rs keeps its last purged entry. raft-rs defines no such record, so
-//! an encoding counts only if it reproduces the stored bytes, with the index that the log confirms.
+//! an encoding counts only if it reproduces the stored bytes, with a value that the log agrees with.
+
+use std::collections::BTreeMap;
 
 use crate::codec::Flavor;
 use crate::codec::raft_protobuf::{snapshot_metadata, write_snapshot_metadata};
+use crate::formats::redb::agreement::{Agreement, LogFacts, agreement, agreement_at_conversion};
 use crate::formats::redb::described::Number;
+use crate::formats::redb::note::RedbNote;
 use raftlog_model::{LogId, LogIndex, LogState, Term};
 
 /// An encoding of two numbers.
+#[derive(Clone, Copy, PartialEq, Eq)]
 struct Form {
     number: Number,
     is_term_first: bool,
@@ -54,41 +59,121 @@ impl Form {
     }
 }
 
-/// The entry in `bytes`, if it is the last one before the log of `state`.
-pub fn read_purge_record(bytes: &[u8], state: &LogState) -> Option<LogId> {
-    let index = match state.bounds {
-        Some(bounds) => bounds.first().previous()?,
-        // Only committed entries are purged.
-        None => state.hard.commit?,
-    };
-    let terms = Term(1)..=state.hard.term?;
-    let mut readings = Vec::from_iter(snapshot_metadata(bytes).map(|(id, _)| id));
-    readings.extend(Form::all().iter().filter_map(|form| form.read(bytes)));
-    readings.into_iter().find(|id| index.0 > 0 && id.index == index && terms.contains(&id.term))
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Encoding {
+    Numbers(Form),
+    /// The message `SnapshotMetadata`.
+    Metadata,
 }
 
-/// `id` in the encoding of the record `old`, which held `old_index`. `None` if no encoding fits, or if
-/// several fit and give different bytes, as for a record of zeros.
-pub(super) fn rewritten(
-    old: &[u8],
-    old_index: Option<LogIndex>,
-    id: LogId,
-    flavor: Flavor,
-    members: &[u8],
-) -> Option<Vec<u8>> {
-    let mut results = Vec::new();
-    for form in Form::all() {
-        if form.read(old).is_some_and(|read| Some(read.index) == old_index) {
-            results.push(form.write(id)?);
+impl Encoding {
+    fn all() -> Vec<Encoding> {
+        let numbers = Form::all().into_iter().map(Encoding::Numbers);
+        std::iter::once(Encoding::Metadata).chain(numbers).collect()
+    }
+
+    fn read(self, bytes: &[u8]) -> Option<LogId> {
+        match self {
+            Encoding::Numbers(form) => form.read(bytes),
+            Encoding::Metadata => snapshot_metadata(bytes).map(|(id, _)| id),
         }
     }
-    // The field numbers identify this message, even if its index is outdated.
-    if let Some((_, old_members)) = snapshot_metadata(old).filter(|(read, _)| read.term.0 > 0) {
-        let members = if old_members.is_empty() { &[] } else { members };
-        results.push(write_snapshot_metadata(flavor, id, members));
+
+    /// Whether the log of `state`, which is now in FastLog, agrees with this reading of the record `old`.
+    fn fits(self, old: &[u8], state: &LogState) -> bool {
+        let Some(id) = self.read(old) else { return false };
+        let found = agreement_at_conversion(id.index, Some(id.term), state);
+        if found == Agreement::Contradicted {
+            return false;
+        }
+        if self != Encoding::Metadata {
+            let old_first = RedbNote::read(&state.note).left_with.map(|(first, _)| first);
+            return old_first.map(|first| first.saturating_sub(1)) == Some(id.index.0);
+        }
+        // The field numbers identify this message even if its index is outdated, except that an `Entry`
+        // has the same fields in the opposite order.
+        let as_entry = agreement_at_conversion(LogIndex(id.term.0), Some(Term(id.index.0)), state);
+        id.term.0 > 0 && (has_members(old) || found > as_entry || id.index.0 == id.term.0)
     }
-    results.dedup();
-    results.pop().filter(|_| results.is_empty())
+}
+
+fn has_members(metadata: &[u8]) -> bool {
+    snapshot_metadata(metadata).is_some_and(|(_, members)| !members.is_empty())
+}
+
+/// The entry in `bytes`, if it is the last one before the log of `state`.
+pub fn read_purge_record(bytes: &[u8], state: &LogState) -> Option<LogId> {
+    state.hard.term?;
+    let log = LogFacts::of(state);
+    let mut readings = Encoding::all().into_iter().filter_map(|encoding| encoding.read(bytes));
+    readings.find(|id| agreement(id.index, Some(id.term), log) == Agreement::Confirmed)
+}
+
+/// For the key of each purge mark, the encodings that all groups of a FastLog agree with.
+#[derive(Default)]
+pub(super) struct SharedEncodings(BTreeMap<Vec<u8>, Vec<Encoding>>);
+
+impl SharedEncodings {
+    /// Adds what the group with this `state` has stored under `key`.
+    pub(super) fn add(&mut self, key: &[u8], old: &[u8], state: &LogState) {
+        let is_blank = snapshot_metadata(old).is_some_and(|(id, _)| id.index.0 == 0);
+        if is_blank {
+            return;
+        }
+        let own = fitting(old, state);
+        let shared = self.0.entry(key.to_vec()).or_insert_with(Encoding::all);
+        if own.is_empty() {
+            // Two numbers may only be outdated, but that would not hide the metadata of a snapshot.
+            shared.retain(|encoding| *encoding != Encoding::Metadata);
+        } else {
+            shared.retain(|encoding| own.contains(encoding));
+        }
+    }
+}
+
+fn fitting(old: &[u8], state: &LogState) -> Vec<Encoding> {
+    Encoding::all().into_iter().filter(|encoding| encoding.fits(old, state)).collect()
+}
+
+/// Writes the purge mark of one group.
+pub(super) struct MarkWriter<'w> {
+    pub state: &'w LogState,
+    pub shared: &'w SharedEncodings,
+    pub flavor: Flavor,
+    /// The current ConfState.
+    pub members: &'w [u8],
+}
+
+impl MarkWriter<'_> {
+    /// `id` in the encoding of the `old` record under `key`. `None` if no encoding fits, or if several fit
+    /// and give different bytes, as for a record of zeros.
+    pub(super) fn rewritten(&self, key: &[u8], old: &[u8], id: LogId) -> Option<Vec<u8>> {
+        let mut encodings = fitting(old, self.state);
+        if let Some(shared) = self.shared.0.get(key) {
+            encodings.retain(|encoding| shared.contains(encoding));
+        }
+        let members = if has_members(old) { self.members } else { &[] };
+        self.write(&encodings, id, members)
+    }
+
+    /// `id` for a group that has no value under `key`. Unless other groups show an encoding, it is the
+    /// metadata of a snapshot.
+    pub(super) fn created(&self, key: &[u8], id: LogId) -> Option<Vec<u8>> {
+        let shared = self.shared.0.get(key).map(Vec::as_slice);
+        self.write(shared.unwrap_or(&[Encoding::Metadata]), id, self.members)
+    }
+
+    fn write(&self, encodings: &[Encoding], id: LogId, members: &[u8]) -> Option<Vec<u8>> {
+        let mut results = Vec::new();
+        for encoding in encodings {
+            results.push(match encoding {
+                Encoding::Numbers(form) => form.write(id)?,
+                Encoding::Metadata => write_snapshot_metadata(self.flavor, id, members),
+            });
+        }
+        results.dedup();
+        results.pop().filter(|_| results.is_empty())
+    }
 }
 
 #[cfg(test)]
@@ -105,7 +190,13 @@ mod tests {
         for form in Form::all() {
             for old in [id(0, 0), id(5, 5), id(100, 3), id(200, 5), id(3_000, 129)] {
                 let bytes = form.write(old).unwrap();
-                let written = rewritten(&bytes, Some(old.index), new, Flavor::Eraftpb, &[]);
+                let mut note = RedbNote::default();
+                note.left_with = Some((old.index.0 + 1, old.index.0 + 10));
+                let state = LogState { note: note.write(), ..LogState::default() };
+                let shared = &SharedEncodings::default();
+                let writer =
+                    MarkWriter { state: &state, shared, flavor: Flavor::Eraftpb, members: &[] };
+                let written = writer.rewritten(b"mark", &bytes, new);
                 let may_be_ambiguous = old.index.0 < 128;
                 if written.is_some() || !may_be_ambiguous {
                     assert_eq!(written, form.write(new), "{bytes:?}");

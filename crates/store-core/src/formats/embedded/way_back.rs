@@ -15,6 +15,7 @@ use crate::api::{
     StoreError, batches_of, describe_group,
 };
 use crate::codec::ValueCodec;
+use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
 use crate::formats::embedded::rows::{read_entry, with_lookup};
 use crate::formats::embedded::way_back::named::Returning;
@@ -44,6 +45,7 @@ pub struct WayBack<'s> {
     /// Whether the view is only compared with another log, so that no application reads its records.
     is_for_comparison: bool,
     in_bytes: OnceLock<bool>,
+    mark_encodings: OnceLock<SharedEncodings>,
 }
 
 /// What the user adds to the facts that a FastLog records about its redb file.
@@ -101,6 +103,7 @@ impl<'s> WayBack<'s> {
             is_strict: true,
             is_for_comparison: false,
             in_bytes: OnceLock::new(),
+            mark_encodings: OnceLock::new(),
         }
     }
 
@@ -254,6 +257,26 @@ impl<'s> WayBack<'s> {
         !self.is_for_comparison && !self.instructions.is_outline
     }
 
+    /// The encodings of the purge marks of raft-rs. What one group shows holds for all.
+    fn mark_encodings(&self) -> Result<&SharedEncodings, StoreError> {
+        if let Some(shared) = self.mark_encodings.get() {
+            return Ok(shared);
+        }
+        let mut shared = SharedEncodings::default();
+        for group in self.store.groups()? {
+            let state = self.told_state(&group)?;
+            let layout = GroupLayout::in_store(&state, self.store, &group);
+            let Some(layout) = layout.filter(GroupLayout::is_protobuf) else { continue };
+            let file = self.instructions.file.as_ref();
+            let in_file =
+                file.map(|file| file.records(&layout.tables.confs, &group)).transpose()?;
+            if let Some(old) = OldRecords::of(&layout, &state, in_file.as_ref()) {
+                old.add_marks_to(&mut shared);
+            }
+        }
+        Ok(self.mark_encodings.get_or_init(|| shared))
+    }
+
     /// The purge mark to write for a group of raft-rs, unless the layout `written_by` has fields for it.
     /// Refuses a group that has outgrown an opaque record.
     fn purge_mark(
@@ -266,10 +289,11 @@ impl<'s> WayBack<'s> {
         let file = self.instructions.file.as_ref().filter(|_| layout.is_protobuf());
         let in_file = file.map(|file| file.records(&layout.tables.confs, group)).transpose()?;
         let Some(old) = OldRecords::of(layout, state, in_file.as_ref()) else { return Ok(None) };
+        let shared = self.mark_encodings()?;
         let mark = match written_by {
-            None => old.current_mark().map(|mark| mark.or_else(|| old.documented_mark())),
+            None => old.current_mark(shared).map(|mark| mark.or_else(|| old.documented_mark())),
             Some(layout) if layout.has_purge_mark() || old.declared_mark().is_none() => Ok(None),
-            Some(_) => old.current_mark(),
+            Some(_) => old.current_mark(shared),
         };
         if !self.is_for_application() {
             return Ok(mark.unwrap_or_default());

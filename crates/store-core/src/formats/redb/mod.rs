@@ -8,8 +8,10 @@
 //! pages. `commit` chooses which of the two commits in a file is read. `schemas` lists the tables
 //! of known projects, and `schema` assigns a role to each table of a log whose encoding has a name.
 //! `described` reads any other log by a layout. `search` finds the log and ranks both kinds of
-//! candidate, and `words` says what the names in a file mean.
+//! candidate, `words` says what the names in a file mean, and `agreement` whether the log confirms a
+//! purge mark.
 
+pub(in crate::formats) mod agreement;
 mod commit;
 #[doc(hidden)]
 pub mod described;

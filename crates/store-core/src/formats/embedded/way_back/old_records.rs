@@ -6,7 +6,7 @@ use crate::codec::raft_protobuf::{snapshot, write_snapshot_metadata};
 use crate::codec::{Flavor, ValueCodec};
 use crate::formats::embedded::guesses::SNAPSHOT_METADATA;
 use crate::formats::embedded::own_records::Boundary;
-use crate::formats::embedded::purge_record::rewritten;
+use crate::formats::embedded::purge_record::{MarkWriter, SharedEncodings};
 use crate::formats::embedded::raft_rs::{STORED_WHOLE, is_only_metadata, is_opaque};
 use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::redb::note::RedbNote;
@@ -178,20 +178,34 @@ impl<'r> OldRecords<'r> {
         Some(self.layout.find_key(self.state, name))
     }
 
+    /// Adds what the purge marks of this group show about their encoding.
+    pub fn add_marks_to(&self, shared: &mut SharedEncodings) {
+        let named = self.boundaries.iter().filter(|record| record.topic == Topic::Purge);
+        let declared = self.declared_mark();
+        for key in named.map(|record| record.key).chain(declared.as_deref()) {
+            if let Some(old) = self.value(key) {
+                shared.add(key, old, self.state);
+            }
+        }
+    }
+
     /// The current value of the declared or the stored purge mark. `None` if it needs no change.
-    pub fn current_mark(&self) -> Result<Option<NewRecord>, String> {
+    pub fn current_mark(&self, shared: &SharedEncodings) -> Result<Option<NewRecord>, String> {
         let Some(start) = self.state.compacted.or(self.new_start()) else { return Ok(None) };
-        let updated = |old: &[u8]| match self.new_start() {
-            Some(start) => rewritten(old, self.old_start(), start, self.flavor, self.members()),
+        let writer =
+            MarkWriter { state: self.state, shared, flavor: self.flavor, members: self.members() };
+        let updated = |key: &[u8], old: &[u8]| match self.new_start() {
+            Some(start) => writer.rewritten(key, old, start),
             None => Some(old.to_vec()),
         };
         let declared = self.declared_mark();
         let mut mark = None;
         if let Some(key) = declared.clone() {
             let bytes = match self.value(&key) {
-                None | Some([]) => write_snapshot_metadata(self.flavor, start, self.members()),
-                Some(old) => updated(old).ok_or_else(|| outgrown(&key))?,
+                None | Some([]) => writer.created(&key, start),
+                Some(old) => updated(&key, old),
             };
+            let bytes = bytes.ok_or_else(|| outgrown(&key))?;
             mark = Some(NewRecord { key, value: StableValue::bytes(&bytes) });
         }
         for record in &self.boundaries {
@@ -202,7 +216,7 @@ impl<'r> OldRecords<'r> {
                 self.layout.opaque.is_none() || !self.state.stable.contains_key(record.key);
             let is_current =
                 may_be_maintained && (record.holds(start.index.0) || record.holds(start.term.0));
-            if let Some(bytes) = updated(record.value).filter(|_| mark.is_none()) {
+            if let Some(bytes) = updated(record.key, record.value).filter(|_| mark.is_none()) {
                 mark =
                     Some(NewRecord { key: record.key.to_vec(), value: StableValue::bytes(&bytes) });
             } else if may_name_mark(record.key) && !is_current && self.new_start().is_some() {

@@ -86,8 +86,13 @@ impl WayBack<'_> {
         };
         let outline = Instructions { is_outline: true, ..self.instructions.clone() };
         let in_bytes = self.in_bytes.clone();
-        let view =
-            WayBack { instructions: outline, tables: self.tables.clone(), in_bytes, ..*self };
+        let view = WayBack {
+            instructions: outline,
+            tables: self.tables.clone(),
+            in_bytes,
+            mark_encodings: Default::default(),
+            ..*self
+        };
         let (own, written) = (self.store.state(&group)?, view.state(&group)?);
         let note = RedbNote::read(&own.note);
         let is_converted =

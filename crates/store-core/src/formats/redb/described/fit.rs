@@ -4,12 +4,16 @@
 //! A layout does not match the file if most rows lack a field or have a wrong index, or if a record
 //! cannot be read or contradicts the log.
 
+use crate::api::StoreError;
 use crate::codec::ValueCodec;
+use crate::formats::redb::agreement::{Agreement, LogFacts, agreement};
 use crate::formats::redb::described::field::{Field, Step, Value};
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
+use crate::formats::redb::described::log::Group;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::records::{Records, value_words};
-use crate::formats::redb::described::rows::Sampled;
+use crate::formats::redb::described::rows::{Sampled, sample};
+use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::types::Type;
 use raftlog_model::{Code, Entry, EntryKind, IndexRange, LogIndex, SharedBytes, Term};
 
@@ -102,6 +106,26 @@ pub struct Ends {
 }
 
 impl Ends {
+    /// The ends of `group`, and the doubt if its rows do not fit the layout. The terms are read only
+    /// `with_terms`.
+    pub fn of(
+        pages: &Pages,
+        layout: &LogLayout,
+        group: &Group,
+        with_terms: bool,
+    ) -> Result<(Ends, Option<Doubt>), StoreError> {
+        let Some(rows) = &group.rows else { return Ok((Ends::default(), None)) };
+        let ends = Ends { bounds: Some(rows.span.range), rows: rows.span.rows, terms: None };
+        if !with_terms {
+            return Ok((ends, None));
+        }
+        let reader = EntryReader::new(layout, rows.log.value.clone());
+        Ok(match reader.terms_of(&sample(pages, rows)?) {
+            Ok(terms) => (Ends { terms, ..ends }, None),
+            Err(doubt) => (ends, Some(doubt)),
+        })
+    }
+
     /// The value that a field with this role has if it follows the log. `None` for any other role.
     pub fn follower(self, role: Role) -> Option<u64> {
         match role {
@@ -118,9 +142,47 @@ impl Ends {
     fn contradiction(self, role: Role, number: u64) -> Option<String> {
         let last = self.bounds?.last().0;
         let is_other = self.follower(role).is_some_and(|wanted| number != wanted);
-        (is_other || role == Role::Purged && number > last)
-            .then(|| format!("is {number}, but the log has {} entries up to {last}", self.rows))
+        is_other.then(|| format!("is {number}, but the log has {} entries up to {last}", self.rows))
     }
+}
+
+/// Whether a group agrees with the purge mark that the fields of `record` read in it.
+pub fn mark_agreement(records: Records<'_>, record: &Record, ends: Ends) -> Agreement {
+    let index_field = record.fields.get(&Role::Purged).filter(|field| !field.is_unknown());
+    let Some(index_field) = index_field else { return Agreement::Untested };
+    let index = match records.read(record, index_field) {
+        Some(Value::None) => return Agreement::Untested,
+        value => value.and_then(|value| value.as_u64()),
+    };
+    let Some(index) = index else { return Agreement::Contradicted };
+    // A field with a name is not inferred, so a wrong term in it is a fault of the log.
+    let term_field = record.fields.get(&Role::PurgedTerm).filter(|field| !field.is_named());
+    let term = term_field.and_then(|field| records.read(record, field)?.as_u64());
+    let hard = records.hard_state();
+    let log = LogFacts {
+        bounds: ends.bounds,
+        terms: ends.terms,
+        current_term: hard.term,
+        commit: hard.commit,
+    };
+    agreement(LogIndex(index), term.map(Term), log)
+}
+
+/// Why the fields of `record`, which read `index`, are not those of the purge mark.
+fn contradicted_mark(
+    records: Records<'_>,
+    record: &Record,
+    index: u64,
+    ends: Ends,
+) -> Option<String> {
+    if mark_agreement(records, record, ends) != Agreement::Contradicted {
+        return None;
+    }
+    if let Some(last) = ends.bounds.map(IndexRange::last).filter(|last| index > last.0) {
+        return Some(format!("is {index}, but the log has {} entries up to {last}", ends.rows));
+    }
+    let term = records.read(record, record.fields.get(&Role::PurgedTerm)?)?;
+    Some(format!("is {index}, but that entry cannot have had the term {}", value_words(&term)))
 }
 
 /// Why the current term cannot be absent from `record`. A node stores a term before it accepts an
@@ -148,6 +210,9 @@ pub fn misfits(records: Records<'_>, ends: Ends) -> Vec<Doubt> {
             Some(_) if role.is_node() => None,
             Some(value) => match value.as_u64() {
                 None => Some(format!("is {}, which is not a number", value_words(&value))),
+                Some(index) if role == Role::Purged => {
+                    contradicted_mark(records, record, index, ends)
+                }
                 Some(number) => ends.contradiction(role, number),
             },
         };

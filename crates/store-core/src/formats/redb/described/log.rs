@@ -1,6 +1,7 @@
 //! The logs of a redb file, read by a layout.
 
 mod groups;
+mod missed_entries;
 
 use crate::api::{
     Entries, Located, PrintedLayout, RedbFormat, StoreError, Unread, fault_with_message,
@@ -14,7 +15,7 @@ use crate::formats::redb::described::layout::{RECORDS_MAX, Record, Role};
 use crate::formats::redb::described::reading::{Doubt, Reading, Subject, print};
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::described::records::{Records, value_words};
-use crate::formats::redb::described::rows::{GroupRows, Row, sample};
+use crate::formats::redb::described::rows::{GroupRows, Row};
 use crate::formats::redb::heads::LeafReader;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::page_reader::Pages;
@@ -26,7 +27,7 @@ use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Severity, Stable
 pub use groups::{Found, Group};
 
 /// When a file is opened, the rows of this many groups are sampled. Reading a log checks every row.
-const SAMPLED_GROUPS_MAX: usize = 16;
+pub(super) const SAMPLED_GROUPS_MAX: usize = 16;
 
 pub struct DescribedLog {
     /// The whole layout, with its guesses.
@@ -76,18 +77,10 @@ impl DescribedLog {
             }
         }
         for (number, group) in found.groups.values().enumerate() {
-            let mut ends = Ends::default();
-            if let Some(rows) = &group.rows {
-                (ends.bounds, ends.rows) = (Some(rows.span.range), rows.span.rows);
-            }
-            let mut doubts = Vec::new();
-            if let Some(rows) = group.rows.as_ref().filter(|_| number < SAMPLED_GROUPS_MAX) {
-                let reader = EntryReader::new(&description.layout, rows.log.value.clone());
-                match reader.terms_of(&sample(pages, rows)?) {
-                    Ok(terms) => ends.terms = terms,
-                    Err(doubt) => doubts.push(doubt),
-                }
-            }
+            let with_terms = number < SAMPLED_GROUPS_MAX;
+            let (ends, doubt_about_terms) =
+                Ends::of(pages, &description.layout, group, with_terms)?;
+            let mut doubts = Vec::from_iter(doubt_about_terms);
             doubts.extend(misfits(
                 Records { description: &description, stable: &group.stable },
                 ends,
@@ -98,6 +91,13 @@ impl DescribedLog {
                 }
             }
         }
+        let are_keys_assumed = reading.doubts.iter().any(|doubt| doubt.subject == Subject::Keys);
+        reading.doubts.extend(missed_entries::doubt(
+            pages,
+            &description,
+            &found,
+            are_keys_assumed,
+        )?);
         let lacks = |role| {
             let mut all = found.groups.values();
             all.any(|it| !has_record(&description, &it.stable, role))
@@ -222,7 +222,7 @@ impl DescribedLog {
             Subject::Vote => {
                 (Code::MISSING_TERM, format!("term and vote are not checked: {words}"))
             }
-            Subject::Keys => (Code::UNDECODABLE, words.clone()),
+            Subject::Keys | Subject::Emptiness => (Code::UNDECODABLE, words.clone()),
             Subject::Record(_) => {
                 (Code::IMPOSSIBLE_STATE, format!("a record is not checked: {words}"))
             }
@@ -349,6 +349,7 @@ impl DescribedLog {
                 count += 1;
             }
         }
+        doubts.extend(self.reading.guessed_marks.iter().cloned());
         if !self.places_of_vote.is_empty() {
             let places = self.unread().places_words();
             doubts.push(format!(

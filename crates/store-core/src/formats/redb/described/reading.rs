@@ -52,6 +52,8 @@ impl From<Given> for RedbSchema {
 pub enum Subject {
     /// The form of the keys, in a log without entries.
     Keys,
+    /// Whether a log in which no key fits the layout is really empty.
+    Emptiness,
     /// The terms of the entries.
     Terms,
     /// The current term and the vote.
@@ -89,6 +91,9 @@ pub struct Reading {
     pub doubts: Vec<Doubt>,
     /// Other fields that hold the term in all rows so far.
     pub look_alikes: Vec<Field>,
+    /// Why a purge mark is a guess, one line each. The printed layout shows them. They stop no
+    /// conversion, because the record is copied unchanged.
+    pub guessed_marks: Vec<String>,
     /// See [`Given::types`].
     pub types: Option<BTreeMap<String, TableTypes>>,
 }
@@ -97,13 +102,25 @@ impl Reading {
     pub fn in_schema(schema: &RedbSchema) -> Option<Reading> {
         let Given { mut layout, section, types, .. } = Given::in_schema(schema)?;
         layout.file = section;
-        Some(Reading { layout, types, doubts: Vec::new(), look_alikes: Vec::new() })
+        Some(Reading {
+            layout,
+            types,
+            doubts: Vec::new(),
+            look_alikes: Vec::new(),
+            guessed_marks: Vec::new(),
+        })
     }
 
     /// The reading of another file, or of another commit.
     pub fn recorded(description: &RecordedLayout) -> Reading {
         let RecordedLayout { layout, types, look_alikes, .. } = description.clone();
-        Reading { layout, types: Some(types), doubts: Vec::new(), look_alikes }
+        Reading {
+            layout,
+            types: Some(types),
+            doubts: Vec::new(),
+            look_alikes,
+            guessed_marks: Vec::new(),
+        }
     }
 
     /// The reading in which the fields of the records that do not fit are unknown, apart from term and
@@ -147,6 +164,8 @@ impl Reading {
                 };
                 record.fields.retain(|role, field| match subject {
                     Subject::Vote => !rests_on_vote(role, field),
+                    // The commit index cannot be compared with entries that were not found.
+                    Subject::Emptiness => role.family() != Role::Commit,
                     _ => role.is_term_or_vote() || !is_meant,
                 });
             }

@@ -2,6 +2,7 @@
 
 use crate::api::{RedbSchema, StoreError, Unread};
 use crate::codec::ValueCodec;
+use crate::formats::redb::agreement::{Agreement, LogFacts, agreement};
 use crate::formats::redb::described::{DescribedLog, Role, USUAL_ID_MAX, unread_by};
 use crate::formats::redb::entries::HeadWalk;
 use crate::formats::redb::note::RedbNote;
@@ -11,6 +12,7 @@ use crate::formats::redb::schemas;
 use crate::formats::redb::search::{Log, state_of};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::unread::is_of_many_programs;
+use crate::formats::redb::words::{Topic, boundary_of};
 use raftlog_model::{Candidate, Code, IndexRange, LogId, LogIndex, LogState, Severity, Term};
 
 /// The groups of a file share their keys, so a few of them show what a candidate leaves unread.
@@ -108,6 +110,9 @@ impl NamedCandidate {
         };
         let order = if named.has_unproven_order() { Vote::Assumed } else { Vote::Read };
         named.rank.vote = named.rank.vote.min(vote).min(order);
+        if matches!(codec, ValueCodec::Protobuf(_)) && named.states.iter().any(has_opaque_start) {
+            named.rank.purge_mark = Mark::Located;
+        }
         if named.unread.may_hold_purge_mark || gaps.misses_future_purge_mark {
             named.rank.purge_mark = Mark::Missed;
         }
@@ -131,10 +136,9 @@ impl NamedCandidate {
             let is_after = |term: Term, limit: Option<Term>| limit.is_some_and(|it| term > it);
             if let Some(LogId { index, term }) = state.compacted {
                 let first = state.bounds.map(IndexRange::first);
-                if is_after(term, state.hard.term)
-                    || first > index.next()
-                    || is_after(term, term_at(first.max(Some(index)))?)
-                {
+                let next_term = term_at(first.max(Some(index)))?;
+                let log = LogFacts { terms: next_term.zip(next_term), ..LogFacts::of(state) };
+                if agreement(index, Some(term), log) <= Agreement::LeavesGap {
                     self.rank.purge_mark = Mark::Located;
                 }
             }
@@ -216,6 +220,20 @@ impl NamedCandidate {
         let unread = if self.is_refuted { Unread::default() } else { self.unread };
         Log::Named(Box::new(self.assigned), unread)
     }
+}
+
+/// Whether only a purge mark says where a purged log begins, and the codec has not decoded that mark.
+fn has_opaque_start(state: &LogState) -> bool {
+    let has = |topic| state.stable.keys().any(|key| boundary_of(key) == Some(topic));
+    let begins_late = match state.bounds {
+        Some(bounds) => bounds.first().0 > 1,
+        None => state.hard.commit > Some(LogIndex(0)),
+    };
+    begins_late
+        && state.covered_id().is_none()
+        && has(Topic::Purge)
+        && !has(Topic::Snapshot)
+        && !has(Topic::First)
 }
 
 fn candidate_in(state: &LogState) -> Option<&Candidate> {

@@ -2,18 +2,20 @@
 //! rows become the log's stable keys: the key-value pairs kept alongside the entries.
 
 use std::collections::{BTreeSet, HashMap};
+use std::ops::ControlFlow;
 
 use crate::api::{Choice, Names, StoreError};
 use crate::codec::ValueCodec;
 use crate::codec::raft_protobuf::is_evident_hard_state;
 use crate::containers::btree::PageBuffer;
 use crate::formats::embedded::{Record, raft_rs};
+use crate::formats::redb::described::visit_rows;
 use crate::formats::redb::layout::{KeyForm, RecordTables, ValueForm};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::search::names::{only, pattern_around_group, with_unnamed_group};
 use crate::formats::redb::search::sample::PLAUSIBLE_TERM_END;
 use crate::formats::redb::stable::{StateRecord, read_table};
-use crate::formats::redb::tables::Table;
+use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
 use crate::formats::redb::unread::looks_like_vote;
 use crate::formats::redb::words::Words;
 use raftlog_model::{Code, GroupId, Order, Term};
@@ -64,6 +66,9 @@ impl Contents {
         if faults.is_empty() {
             let purged_term = state.compacted.map(|id| id.term).filter(|term| term.0 > 0);
             self.add_terms(state.hard.term.filter(|it| it.0 < PLAUSIBLE_TERM_END), purged_term);
+            if table.0.key.contains_group() {
+                self.add_terms(highest_term(pages, table, codec)?, None);
+            }
         }
         self.has_term |= state.hard.term.is_some();
         self.is_damaged |= faults.iter().any(|fault| fault.code == Code::DAMAGED_DATABASE);
@@ -105,6 +110,30 @@ impl Contents {
     pub(super) fn may_have_lost_vote(self) -> bool {
         self.is_damaged && !self.has_known_key
     }
+}
+
+/// The highest term among the votes of all groups in a table. [`read_table`] shows only the last group,
+/// whose term may be below the entries of another.
+fn highest_term(
+    pages: &Pages,
+    (records, table): &(RecordTables, Table),
+    codec: ValueCodec,
+) -> Result<Option<Term>, StoreError> {
+    let term_in = |key: &[u8], stored: &[u8]| {
+        let (_, name) = records.key.split_group(key, table.is_of_redb_2())?;
+        let record = StateRecord::of(&records.stable_key(name), std::slice::from_ref(records));
+        if record != Some(StateRecord::HardState) {
+            return None;
+        }
+        let value = stored.get(records.value.content(stored)?)?;
+        codec.hard_state(value)??.term.filter(|term| term.0 < PLAUSIBLE_TERM_END)
+    };
+    let mut highest = None;
+    visit_rows(table.walk(pages, CONF_PAGE_NAME), |leaf, row| {
+        highest = highest.max(term_in(leaf.key(row), &leaf.value(row)));
+        ControlFlow::Continue(())
+    })?;
+    Ok(highest)
 }
 
 /// Whether a table holds a vote or a hard state.

@@ -142,6 +142,13 @@ impl<'t> Small<'t> {
         self.topic == Some(Topic::HardState) && is_evident_hard_state(&self.value)
     }
 
+    /// Whether the row is in a table that has a vote for each of several numbered groups.
+    pub fn is_one_of_many_votes(&self) -> bool {
+        let has_numbers = matches!(TableTypes::of(self.table).key.parsed(), Type::Unsigned(_));
+        let is_vote = matches!(self.topic, Some(Topic::HardState | Topic::Vote));
+        is_vote && has_numbers && self.table.definition.rows > 1 && self.is_named_for_vote()
+    }
+
     /// Whether the value says "nothing yet".
     pub fn is_blank(&self) -> bool {
         self.value.iter().all(|byte| *byte == 0) || matches!(&*self.value, b"null" | [0xc0 | 0xf6])

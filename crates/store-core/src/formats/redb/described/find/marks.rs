@@ -1,6 +1,8 @@
 //! Finds the records that point into the log: the commit index, the purge mark, and keys that repeat
 //! where the log begins or ends. A reading counts if the entries confirm it, or if names leave no doubt.
 
+use crate::codec::raft_protobuf::has_voters;
+use crate::formats::redb::agreement::{Agreement, LogFacts, agreement};
 use crate::formats::redb::described::field::{Field, Form, Number, Step, Syntax, Value};
 use crate::formats::redb::described::find::entries::{Located, TERM_END};
 use crate::formats::redb::described::find::gather::Small;
@@ -11,7 +13,7 @@ use crate::formats::redb::described::find::vote::{Context, lone_items};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, Words, topic};
-use raftlog_model::Order;
+use raftlog_model::{LogIndex, Order, Term};
 
 /// Versions and node ids are small numbers too, so only a higher one says something by its value.
 const TELLING_INDEX_MIN: u64 = 4;
@@ -24,6 +26,8 @@ pub struct Log<'l> {
     pub context: Context,
     pub ends: Ends,
     pub current_term: Option<u64>,
+    /// Whether the entries are those of raft-rs or etcd, whose ids have no leader.
+    pub has_protobuf_entries: bool,
     /// The fields of an entry.
     pub entry: &'l Located,
     /// Whether a record is named for the applied index, so that no other one holds it.
@@ -81,14 +85,19 @@ impl Log<'_> {
     fn confirm(&self, topic: Topic, id: Id) -> Option<Fields> {
         let ([index, term], ends) = (id.numbers(), self.ends);
         let (first, last) = (ends.follower(Role::FirstIndex), ends.follower(Role::LastIndex));
-        let is_before_log =
-            first.is_none_or(|first| index.is_some_and(|it| it.checked_add(1) == Some(first)));
-        let term_max = ends.terms.map(|(first, _)| first.0).or(self.current_term);
-        let is_purged = is_before_log && term.zip(term_max).is_none_or(|(term, max)| term <= max);
+        let log = LogFacts {
+            bounds: ends.bounds,
+            terms: ends.terms,
+            current_term: self.current_term.map(Term),
+            commit: None,
+        };
+        let is_purged = index.is_some_and(|index| {
+            agreement(LogIndex(index), term.map(Term), log) >= Agreement::Untested
+        });
         let has_own_term =
             term.is_none() || index.and_then(self.term_at).is_none_or(|it| Some(it) == term);
         let is_in_log = first <= index && index <= last && has_own_term;
-        let is_any = is_purged || is_in_log || index == Some(0);
+        let is_any = is_purged || is_in_log;
         let is_lone = id.term.as_ref().is_some_and(|(field, _)| !field.is_named());
         let only = |role| Some(role).filter(|role| ends.follower(*role) == index);
         let roles = match topic {
@@ -98,7 +107,7 @@ impl Log<'_> {
                     if topic == Topic::Purge { Role::PurgedTerm } else { Role::SnapshotTerm };
                 return id.term.map(|(field, _)| vec![(role, field)]).filter(|_| is_lone);
             }
-            Topic::Purge if is_purged || index == Some(0) => PURGED,
+            Topic::Purge if is_purged => PURGED,
             Topic::Commit if is_any => COMMITTED,
             Topic::Snapshot if is_any => [Some(Role::Snapshot), Some(Role::SnapshotTerm), None],
             Topic::Applied if is_any => [Some(Role::Applied), None, None],
@@ -320,14 +329,6 @@ impl Log<'_> {
     /// The fields of the only reading of a record without names that the entries confirm.
     fn by_position(&self, row: &Small<'_>, topic: Topic) -> Option<Fields> {
         let number = |item: &Item| Some((item.field.clone(), item.counter()?));
-        let id = |index: &Item, term: &Item, leader: Option<&Item>| {
-            let leader = leader.map(|item| item.field.clone());
-            (index.width() == term.width() && index.counter()? < INDEX_END).then_some(Id {
-                index: Some(number(index)?),
-                term: Some(number(term)?),
-                leader,
-            })
-        };
         let name = Words::of(row.name.as_bytes());
         let (is_term, is_counter) =
             (name.says_term(), topic == Topic::Snapshot && !name.names_only(topic));
@@ -356,34 +357,7 @@ impl Log<'_> {
         if let Some(fields) = lone.into_iter().find_map(|id| self.confirm(topic, id)) {
             return Some(fields);
         }
-        let mut all = whole_parses(row);
-        all.order_by_key(|parse| {
-            let is_narrow =
-                parse.items.iter().any(|item| item.width().is_some_and(|width| width < 8));
-            // A 1 in the middle of an id is more likely a node than the tag of an `Option`.
-            let tags = parse.items.iter().filter(|item| item.is_optional).count();
-            (Some(parse.family) != self.context.family, is_narrow, tags, parse.items.len() < 3)
-        });
-        let mut ids: Vec<Id> = Vec::new();
-        for parse in &all {
-            ids.extend(
-                match &parse.items[..] {
-                    [one, other] => [id(other, one, None), id(one, other, None)],
-                    // protobuf has a field for a leader that is always left out.
-                    [one, other, none]
-                        if parse.family == Family::Protobuf && none.value == Value::Number(0) =>
-                    {
-                        [id(other, one, None), id(one, other, None)]
-                    }
-                    [one, between, other] => {
-                        [id(other, one, Some(between)), id(one, between, Some(other))]
-                    }
-                    _ => [None, None],
-                }
-                .into_iter()
-                .flatten(),
-            );
-        }
+        let mut ids = self.ids_by_position(row);
         if topic == Topic::Snapshot {
             ids.extend(self.heads_of_snapshot(row));
         }
@@ -396,6 +370,64 @@ impl Log<'_> {
         let [index, term] = numbers;
         let is_swapped_too = confirmed.any(|(other, _)| other == [term, index]);
         (!is_swapped_too).then_some(fields)
+    }
+
+    /// Every reading of a record without names as a purge mark with a term, the likeliest first.
+    pub fn purge_readings(&self, row: &Small<'_>) -> Vec<Fields> {
+        if row.topic != Some(Topic::Purge) || !named_leaves(row).is_empty() {
+            return Vec::new();
+        }
+        self.ids_by_position(row).into_iter().map(|id| id.fields(PURGED)).collect()
+    }
+
+    /// Every reading of a record without names as an index and a term, the likeliest first.
+    fn ids_by_position(&self, row: &Small<'_>) -> Vec<Id> {
+        let number = |item: &Item| Some((item.field.clone(), item.counter()?));
+        let id = |index: &Item, term: &Item, leader: Option<&Item>| {
+            let leader = leader.map(|item| item.field.clone());
+            (index.width() == term.width() && index.counter()? < INDEX_END).then_some(Id {
+                index: Some(number(index)?),
+                term: Some(number(term)?),
+                leader,
+            })
+        };
+        let is_zero = |item: &Item| item.value == Value::Number(0);
+        let is_conf_state =
+            |item: &Item| matches!(&item.value, Value::Bytes(bytes) if has_voters(bytes).is_some());
+        let mut all = whole_parses(row);
+        all.order_by_key(|parse| {
+            let is_narrow =
+                parse.items.iter().any(|item| item.width().is_some_and(|width| width < 8));
+            // A 1 in the middle of an id is more likely a node than the tag of an `Option`.
+            let tags = parse.items.iter().filter(|item| item.is_optional).count();
+            (Some(parse.family) != self.context.family, is_narrow, tags, parse.items.len() < 3)
+        });
+        let mut ids = Vec::new();
+        for parse in &all {
+            let is_protobuf = parse.family == Family::Protobuf;
+            let readings = match &parse.items[..] {
+                [one, other] => [id(other, one, None), id(one, other, None)],
+                // Only the metadata of a snapshot begins with the members.
+                [members, index, term] if is_protobuf && is_conf_state(members) => {
+                    [id(index, term, None), None]
+                }
+                // protobuf leaves out a field that is zero, such as the leader or the type of an entry.
+                [one, other, unused] if is_protobuf && is_zero(unused) => {
+                    [id(other, one, None), id(one, other, None)]
+                }
+                [unused, one, other]
+                    if is_protobuf && (is_zero(unused) || self.has_protobuf_entries) =>
+                {
+                    [id(one, other, None), id(other, one, None)]
+                }
+                [one, between, other] => {
+                    [id(other, one, Some(between)), id(one, between, Some(other))]
+                }
+                _ => [None, None],
+            };
+            ids.extend(readings.into_iter().flatten());
+        }
+        ids
     }
 
     /// Whether `id` has the form of the entries' ids, and is that of an entry beyond an end of the log.

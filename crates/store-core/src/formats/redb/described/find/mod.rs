@@ -2,7 +2,7 @@
 //!
 //! `gather` collects the rows that may be records, and `logs` the tables that may be a log. For each of
 //! those, `entries` locates index and term, `vote` the current term and the vote, and `marks` the other
-//! records. `parts` and `positions` list the ways in which bytes can be read. `unread` lists what may
+//! records. `purge_marks` compares the purge marks with all groups. `parts` and `positions` list the ways in which bytes can be read. `unread` lists what may
 //! hold a vote or a purge mark that a candidate lacks.
 
 mod entries;
@@ -11,6 +11,7 @@ mod logs;
 mod marks;
 mod parts;
 mod positions;
+mod purge_marks;
 mod raft_rs;
 mod unread;
 mod vote;
@@ -31,7 +32,7 @@ use crate::formats::redb::described::find::vote::{Context, Votes};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::key::KeyPattern;
 use crate::formats::redb::described::layout::{Log, LogLayout, RECORDS_MAX, Record, Role};
-use crate::formats::redb::described::log::Found;
+use crate::formats::redb::described::log::{Found, Group};
 use crate::formats::redb::described::reading::{Doubt, Reading, Subject};
 use crate::formats::redb::described::recorded::table_names;
 use crate::formats::redb::described::rows::{Sampled, sample};
@@ -40,7 +41,7 @@ use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::search::several_logs;
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::types::{TableTypes, Type};
-use crate::formats::redb::words::{Topic, Words, topic};
+use crate::formats::redb::words::{Topic, Words, boundary_of, topic};
 use raftlog_model::{GroupId, IndexRange, LogIndex, Order, Term};
 
 pub use raft_rs::unlisted_records;
@@ -51,6 +52,8 @@ pub use vote::USUAL_ID_MAX;
 const CANDIDATES_MAX: usize = 12;
 /// The groups of a store share a layout, so a few of them show it.
 const GROUPS_MAX: usize = 8;
+/// How many readings of purge marks are compared with all groups.
+const MARK_READINGS_MAX: usize = 256;
 /// Fewer rows fit a codec without field names by chance.
 const CODEC_ROWS_MIN: usize = 8;
 
@@ -179,6 +182,8 @@ struct Scored {
     bounds: Option<IndexRange>,
     /// See [`Numbers::outliers`].
     outliers: Vec<LogIndex>,
+    /// Each is one reading of a record that may be a purge mark.
+    mark_readings: Vec<Record>,
 }
 
 impl Scored {
@@ -238,17 +243,30 @@ fn candidates(
         found.extend(candidates_in(pages, table, with_vote.contains(&&*table.name), &buffer)?);
     }
     add_tables_of_groups(&mut found);
+    // An empty table does not show that its keys begin with a group, but a vote for each group does.
+    if rows.iter().any(Small::is_one_of_many_votes) {
+        for candidate in &mut found {
+            if candidate.is_guess && candidate.key == "{index:u64be}" {
+                candidate.key.insert_str(0, "{group:u64be}");
+            }
+        }
+    }
     found.order_by_key(|candidate| std::cmp::Reverse(candidate.names()));
     found.truncate(CANDIDATES_MAX);
     Ok(found)
 }
 
-/// Whether a table has the name and the size of one that holds a vote, a commit index or a mark.
+/// Whether a table has the name and the size of one that holds a vote, a commit index or a mark. With
+/// an unmistakable name, it may have that record for any number of groups.
 pub fn is_one_record(table: &Table) -> bool {
     let words = Words::of(table.name.as_bytes());
     let is_record =
         |topic: Topic| topic.is_term_or_vote() || matches!(topic, Topic::Commit | Topic::Purge);
-    table.definition.rows <= 2 && !words.says_log() && words.topic().is_some_and(is_record)
+    let is_unmistakable = words.topic() == Some(Topic::HardState)
+        || words.names_conf_state()
+        || boundary_of(table.name.as_bytes()) == Some(Topic::Purge);
+    let is_small_record = table.definition.rows <= 2 && words.topic().is_some_and(is_record);
+    !words.says_log() && (is_unmistakable || is_small_record)
 }
 
 /// The tables to try with `--redb-logs-table`, the likeliest first.
@@ -304,7 +322,11 @@ pub fn find(pages: &Pages, tables: &[Table], hint: &Hint) -> Result<Option<Readi
         let both = tables.iter().filter(|it| [best.table(), second.table()].contains(&&it.name));
         return Err(several_logs(pages, both.map(Table::describe).collect()));
     }
-    Ok(found.into_iter().next().map(|scored| scored.reading))
+    let Some(Scored { mut reading, mark_readings, .. }) = found.into_iter().next() else {
+        return Ok(None);
+    };
+    purge_marks::confirm(pages, tables, &mut reading, &mark_readings)?;
+    Ok(Some(reading))
 }
 
 /// A group that shows the layout.
@@ -433,8 +455,11 @@ fn examine(
     // Small numbers read the same in several forms, so the group with the most bytes decides.
     let mut by_bytes: Vec<_> = groups.iter().zip(&votes).collect();
     by_bytes.order_by_key(|(group, votes)| std::cmp::Reverse(group.term_bytes(votes)));
+    let has_protobuf_entries = matches!(codec, Some(ValueCodec::Protobuf(_)));
+    let mut mark_readings = Vec::new();
     for (group, votes) in by_bytes {
-        add_records(&mut records, (group, votes), context(group), (&located, &of));
+        let entry = (&located, &of, has_protobuf_entries);
+        add_records(&mut records, &mut mark_readings, (group, votes), context(group), entry);
     }
     layout.records = listed(records, &groups);
     if !layout.has(Role::Purged) && !candidate.has_groups() && layout.records.len() < RECORDS_MAX {
@@ -461,8 +486,8 @@ fn examine(
     let Located { term, index, leader, look_alikes, .. } = located;
     layout.log =
         Log { term, index, leader, codec: codec.map(|it| it.as_str().to_owned()), ..layout.log };
-    let reading = Reading { layout, doubts, look_alikes, types: None };
-    Ok(Some(Scored { reading, signs, bounds: first.ends.bounds, outliers }))
+    let reading = Reading { layout, doubts, look_alikes, guessed_marks: Vec::new(), types: None };
+    Ok(Some(Scored { reading, signs, bounds: first.ends.bounds, outliers, mark_readings }))
 }
 
 /// The first groups of a log, with their records.
@@ -479,15 +504,20 @@ fn shown_groups<'r>(
             && !candidate.excludes(row)
     };
     let mut ids: Vec<GroupId> = found.groups.keys().take(GROUPS_MAX).cloned().collect();
+    // Only a group that has been purged shows the purge mark.
+    let is_purged =
+        |group: &Group| group.rows.as_ref().is_some_and(|rows| rows.span.range.first().0 > 1);
+    if let Some((id, _)) = found.groups.iter().find(|(_, group)| is_purged(group))
+        && !ids.contains(id)
+    {
+        ids.push(id.clone());
+    }
     if candidate.has_groups() && ids == [GroupId::Unnamed] {
         // A log without entries has its groups only in the keys of its records.
         let in_key = |row: &Small<'_>| Some(GroupId::named(row.key_pattern().split(',').next()?));
-        ids = all_rows
-            .iter()
-            .filter(|row| row.is_named_for_vote())
-            .filter_map(in_key)
-            .take(1)
-            .collect();
+        ids = all_rows.iter().filter(|row| row.is_named_for_vote()).filter_map(in_key).collect();
+        ids.dedup();
+        ids.truncate(GROUPS_MAX);
     }
     let mut groups = Vec::new();
     for id in ids {
@@ -544,9 +574,10 @@ type Records = BTreeMap<(String, String), Record>;
 /// Adds the fields that one group shows. A field with a value shows more than one without.
 fn add_records(
     records: &mut Records,
+    mark_readings: &mut Vec<Record>,
     (group, votes): (&Shown<'_>, &Votes),
     context: Context,
-    (located, of): (&Located, &Type),
+    (located, of, has_protobuf_entries): (&Located, &Type, bool),
 ) {
     let term_of = |(_, row): &Sampled| located.term.as_ref()?.number(of, row);
     let terms = group.sample.first().and_then(term_of).zip(group.sample.last().and_then(term_of));
@@ -556,6 +587,7 @@ fn add_records(
         context,
         ends,
         current_term: votes.term(),
+        has_protobuf_entries,
         entry: located,
         has_applied: group.rows.iter().any(|(row, _)| {
             let is_applied = |name: &String| topic(name) == Some(Topic::Applied);
@@ -573,6 +605,13 @@ fn add_records(
     for (at, (row, place)) in group.rows.iter().enumerate() {
         let claim =
             votes.claims.iter().find(|(of, _)| *of == at).map(|(_, claim)| claim.fields.clone());
+        for fields in log.purge_readings(row) {
+            let (table, key) = place.clone();
+            let reading = Record { table, key, fields: fields.into_iter().collect() };
+            if mark_readings.len() < MARK_READINGS_MAX && !mark_readings.contains(&reading) {
+                mark_readings.push(reading);
+            }
+        }
         let is_near_log = row.is_in_record_table || beside_vote.contains(&&*row.table.name);
         let is_named_by_table =
             row.name == row.table.name && row.table.definition.rows <= SMALL_TABLE_ROWS;

@@ -1,7 +1,10 @@
 //! Writes what FastLog knows into the records of a program. A record that the program has kept up to
 //! date itself stays as it is.
 
-use crate::formats::embedded::current_candidate;
+use crate::codec::Flavor;
+use crate::codec::raft_protobuf::{has_voters, snapshot_metadata, write_snapshot_metadata};
+use crate::formats::embedded::{Record as AdapterRecord, current_candidate};
+use crate::formats::redb::agreement::{Agreement, agreement_at_conversion};
 use crate::formats::redb::described::field::{Field, Form, Step, Value};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::{Record, Role};
@@ -175,7 +178,29 @@ impl<'u> Update<'u> {
         let Some(id) = self.state.compacted.filter(|id| !is_of_snapshot(id)) else { return Ok(()) };
         let first = self.state.bounds.and_then(|bounds| (self.lookup)(bounds.first()));
         let changes = self.id_changes(PURGED, id, first)?;
-        self.apply(&changes)
+        self.apply(&changes)?;
+        if stored != Some(id.index.0) {
+            self.write_members_of_mark(id);
+        }
+        Ok(())
+    }
+
+    /// Updates the ConfState in a purge mark that is the metadata of a snapshot, and now holds `id`.
+    fn write_members_of_mark(&mut self, id: LogId) {
+        let record = self.description.record_for(AdapterRecord::Members);
+        let members = record.and_then(|record| self.stable.get(&record.stable_key())).cloned();
+        let Some(members) = members.filter(|members| has_voters(&members.bytes) == Some(true))
+        else {
+            return;
+        };
+        for (record, _) in self.description.layout.fields(Role::Purged) {
+            let Some(mark) = self.stable.get_mut(&record.stable_key()) else { continue };
+            let Some((found, old_members)) = snapshot_metadata(&mark.bytes) else { continue };
+            if found == id && has_voters(&old_members) == Some(true) {
+                let bytes = write_snapshot_metadata(Flavor::Eraftpb, id, &members.bytes);
+                *mark = StableValue::bytes(&bytes);
+            }
+        }
     }
 
     /// Updates the keys that repeat where the log begins or ends.
@@ -333,17 +358,23 @@ impl<'u> Update<'u> {
     fn reproduces(&self, record: &Record, new: &[u8]) -> bool {
         let (records, key) = (self.records(), record.stable_key());
         let read = |role: Role| records.read(record, record.fields.get(&role)?);
-        let (first, last) = RedbNote::read(&self.state.note).left_with.unwrap_or_default();
+        let (_, last) = RedbNote::read(&self.state.note).left_with.unwrap_or_default();
         let is_impossible = |[role, term, _]: IdRoles| {
             let [index, term] = [role, term].map(|it| read(it)?.as_u64());
-            let index_min = if role == Role::LastIndex { last } else { first.saturating_sub(1) };
             term.map(Term) > self.state.hard.term
-                || role != Role::Commit && index.is_some_and(|it| (1..index_min).contains(&it))
+                || role == Role::LastIndex && index.is_some_and(|it| (1..last).contains(&it))
         };
         // The conversion has compared the recorded layout with the log.
-        if self.description.is_corrected && [COMMITTED, PURGED, LAST].into_iter().any(is_impossible)
-        {
+        if self.description.is_corrected && [COMMITTED, LAST].into_iter().any(is_impossible) {
             return false;
+        }
+        if let Some(index) = read(Role::Purged).and_then(|value| value.as_u64()) {
+            let term = read(Role::PurgedTerm).and_then(|value| value.as_u64());
+            match agreement_at_conversion(LogIndex(index), term.map(Term), self.state) {
+                Agreement::Contradicted => return false,
+                Agreement::LeavesGap if self.description.is_corrected => return false,
+                _ => {}
+            }
         }
         let values: Changes<'_> =
             record.fields.keys().filter_map(|it| Some((*it, read(*it)?))).collect();
@@ -374,6 +405,14 @@ impl<'u> Update<'u> {
         {
             // A new store has no such row either, so its program copes with that.
             return Ok(None);
+        }
+        let term_of_mark = record.fields.get(&Role::PurgedTerm);
+        if term_of_mark.is_some_and(|field| !field.is_unknown())
+            && term_of_mark == record.fields.get(&Role::Purged)
+        {
+            return Err(
+                "the order of its index and its term is unknown; correct `purged` and `purged_term`",
+            );
         }
         if old.is_none() && self.description.is_incomplete(record) {
             return Err("the node has no such record yet, and the layout lists it as `incomplete`");
