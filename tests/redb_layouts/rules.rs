@@ -49,8 +49,12 @@ pub struct Group {
 }
 
 pub fn read_fastlog(dir: &Path) -> BTreeMap<GroupId, Group> {
-    assert!(dir.join(FASTLOG).is_dir(), "no FastLog was written");
-    let log = FastLog::on_disk(dir.join(FASTLOG), &Options::default()).unwrap();
+    read_fastlog_at(&dir.join(FASTLOG))
+}
+
+pub fn read_fastlog_at(path: &Path) -> BTreeMap<GroupId, Group> {
+    assert!(path.is_dir(), "no FastLog was written");
+    let log = FastLog::on_disk(path, &Options::default()).unwrap();
     let mut groups = BTreeMap::new();
     for (id, group) in log.groups() {
         let state = log.state(group).unwrap();

@@ -5,6 +5,7 @@ mod encoding;
 mod files;
 mod history;
 mod marks;
+mod raft_rs;
 mod records;
 mod rows;
 mod steps;
@@ -27,6 +28,7 @@ pub use self::encoding::Serialiser;
 pub use self::files::{Files, add_machine_table};
 pub use self::history::{History, Position};
 pub use self::marks::Tail;
+pub use self::raft_rs::{Grouping, MarkEncoding, RaftRsStore};
 pub use self::steps::{Start, Step};
 
 pub fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {

@@ -105,32 +105,36 @@ impl Program for OwnRaft {
     }
 
     fn run(&self, dir: &Path, history: &History, steps: &[Step]) {
-        let log = FastLog::on_disk(dir.join(FASTLOG), &Options::default()).unwrap();
-        let (group, design) = (log.group(&history.id()).expect("the group"), &self.design);
-        for step in steps {
-            let mut batch = Batch::new();
-            match step {
-                Step::Vote { term, node } => {
-                    let node = node.map(|node| design.node(node).1);
-                    own_store::vote(&log, group, Term(*term), node).unwrap();
-                }
-                Step::Append(new) => {
-                    let row = |at| design.row(at).0.payload(design.format);
-                    let rows: Vec<_> = new.iter().map(|at| (Term(at.term), row(*at))).collect();
-                    own_store::replace(&log, group, new[0].index, &rows).unwrap();
-                }
-                Step::Commit(at) if design.has_commit => {
-                    batch.commit_index(group, LogIndex(at.index));
-                    log.write(batch).unwrap();
-                }
-                Step::Commit(_) => {}
-                Step::Purge(at) => {
-                    let id = LogId { index: LogIndex(at.index), term: Term(at.term) };
-                    batch.compact(group, id, AppliedAndSynced::through(id.index));
-                    log.write(batch).unwrap();
-                }
+        run_on_engine(&self.design, &dir.join(FASTLOG), history, steps);
+    }
+}
+
+pub fn run_on_engine(design: &Design, fastlog: &Path, history: &History, steps: &[Step]) {
+    let log = FastLog::on_disk(fastlog, &Options::default()).unwrap();
+    let group = log.group(&history.id()).expect("the group");
+    for step in steps {
+        let mut batch = Batch::new();
+        match step {
+            Step::Vote { term, node } => {
+                let node = node.map(|node| design.node(node).1);
+                own_store::vote(&log, group, Term(*term), node).unwrap();
+            }
+            Step::Append(new) => {
+                let row = |at| design.row(at).0.payload(design.format);
+                let rows: Vec<_> = new.iter().map(|at| (Term(at.term), row(*at))).collect();
+                own_store::replace(&log, group, new[0].index, &rows).unwrap();
+            }
+            Step::Commit(at) if design.has_commit => {
+                batch.commit_index(group, LogIndex(at.index));
+                log.write(batch).unwrap();
+            }
+            Step::Commit(_) => {}
+            Step::Purge(at) => {
+                let id = LogId { index: LogIndex(at.index), term: Term(at.term) };
+                batch.compact(group, id, AppliedAndSynced::through(id.index));
+                log.write(batch).unwrap();
             }
         }
-        log.close().unwrap();
     }
+    log.close().unwrap();
 }

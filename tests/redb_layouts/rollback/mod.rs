@@ -23,6 +23,8 @@ use super::rules::{FASTLOG, SOURCE, goes_on};
 use super::tables::Contents;
 use crate::support::{ci_or_deep, copy_tree, quick_or_ci, raftlog_in};
 
+pub use self::engine::run_on_engine;
+
 const LAYOUT: &str = "raft.layout";
 const STATE: &str = "state.redb";
 

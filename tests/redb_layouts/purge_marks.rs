@@ -1,0 +1,209 @@
+//! A reading of a purge mark counts only if the log agrees with it.
+
+use std::fs;
+
+use fastrand::Rng;
+use serde_json::{Value, json};
+
+use super::check_each;
+use super::generator::{Grouping, History, MarkEncoding, RaftRsStore};
+use super::lifecycle::{Application, Node, Outcome};
+use super::tables::{Cell, Contents, Type};
+use crate::support::case::Case;
+use crate::support::problem_codes;
+
+const GROUPINGS: [Grouping; 3] =
+    [Grouping::TablesPerGroup, Grouping::Tuples, Grouping::TablePerRecord];
+
+fn node(grouping: Grouping, mark: MarkEncoding, histories: Vec<History>) -> Node {
+    Node::new(Application::RaftRs(RaftRsStore::plain(grouping, mark)), histories)
+}
+
+/// A group as a split has created it, so that its mark reads the same in both orders.
+fn split_off(group: u64) -> History {
+    History::after(Some(group), (5, 5), 2)
+}
+
+/// The group, the index and the term of each purge mark in a report of `inspect`.
+fn marks(report: &Value) -> Vec<Value> {
+    let mark = |group: &Value| {
+        json!([group["group"], group["compacted"]["index"], group["compacted"]["term"]])
+    };
+    let mut marks = Vec::from_iter(report["result"]["groups"].as_array().unwrap().iter().map(mark));
+    marks.sort_by_key(Value::to_string);
+    marks
+}
+
+/// The same, as the application has read them.
+fn true_marks(case: &Case, file: &str) -> Vec<Value> {
+    let mark = |line: &str| {
+        let group: Value = serde_json::from_str(line).unwrap();
+        json!([
+            group["group"].to_string(),
+            group["first"].as_u64().unwrap() - 1,
+            group["base_term"]
+        ])
+    };
+    let mut marks = Vec::from_iter(fs::read_to_string(case.path(file)).unwrap().lines().map(mark));
+    marks.sort_by_key(Value::to_string);
+    marks
+}
+
+#[test]
+fn a_rollback_does_not_overwrite_a_mark_that_the_log_contradicts() {
+    let case = Case::beside("purge-marks");
+    let rollback = "migrate lime-compacted --to redb --in-place --redb-key purged=dummy";
+    case.says(rollback, 12, &["`export_to`"]);
+}
+
+#[test]
+fn entries_that_a_layout_does_not_find_are_not_lost() {
+    let case = Case::beside("purge-marks");
+    let (layout, _) = case.raftlog(3, "inspect yew-resumed --layout");
+    fs::write(case.path("raft.layout"), layout).unwrap();
+    for flags in ["", "--redb-layout raft.layout"] {
+        case.raftlog(3, &format!("verify yew-resumed {flags}"));
+        case.raftlog(
+            12,
+            &format!("migrate yew-resumed --in-place --other-tables-to state.redb {flags}"),
+        );
+    }
+}
+
+#[test]
+fn lost_entries_are_damage_although_the_keys_are_assumed() {
+    let case = Case::beside("purge-marks");
+    let path = case.path("yew-resumed/raft.redb");
+    let mut contents = Contents::read(&path, &[]);
+    contents.tables.get_mut("raft").unwrap().rows.retain(|key, _| !key.starts_with(b"index_"));
+    fs::remove_file(&path).unwrap();
+    contents.write(&path);
+    assert!(problem_codes(&case.report(1, "verify yew-resumed")).contains(&"R105"));
+
+    // A layout file gives the keys, so the rows of a state machine are not taken for entries.
+    let (layout, _) = case.raftlog(3, "inspect yew-resumed --layout");
+    fs::write(case.path("raft.layout"), layout).unwrap();
+    contents.create("raft", Type::Bytes, Type::Bytes);
+    contents.set("raft", &Cell::text("kv/colour"), Some(&Cell::text("blue")));
+    fs::remove_file(&path).unwrap();
+    contents.write(&path);
+    let report = case.report(1, "verify yew-resumed --redb-layout raft.layout");
+    assert!(problem_codes(&report).contains(&"R105"));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_printed_layout_has_the_fields_that_the_log_confirms() {
+    let case = Case::beside("purge-marks");
+    let layout = case.out("inspect redb-tables/n1 --layout");
+    let fields = "purged = \"protobuf 2\"\npurged_term = \"protobuf 3\"\n";
+    assert!(layout.ends_with(fields), "{layout}");
+    fs::write(case.path("raft.layout"), &layout).unwrap();
+    case.raftlog(0, "verify redb-tables/n1 --redb-layout raft.layout");
+    let report = case.json("inspect redb-tables/n1 --redb-layout raft.layout");
+    assert_eq!(marks(&report), true_marks(&case, "redb-tables/truth1"));
+
+    // 0.8.0 printed these fields.
+    let wrong =
+        "purged = \"protobuf 3\"\npurged_term = \"protobuf 1\"\npurged_leader = \"protobuf 2\"\n";
+    fs::write(case.path("raft.layout"), layout.replace(fields, wrong)).unwrap();
+    case.raftlog(3, "verify redb-tables/n1 --redb-layout raft.layout");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_marks_are_read_on_every_node() {
+    let case = Case::beside("purge-marks");
+    for number in [1, 2] {
+        let node = format!("redb-tuple/n{number}");
+        let truth = true_marks(&case, &format!("redb-tuple/truth{number}"));
+        assert_eq!(marks(&case.json(&format!("inspect {node}"))), truth);
+        case.raftlog(0, &format!("migrate {node} --in-place --other-tables-to {node}/state.redb"));
+        assert_eq!(marks(&case.json(&format!("inspect {node}"))), truth);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn what_one_group_confirms_holds_for_all() {
+    let mut cases = Vec::new();
+    for grouping in GROUPINGS {
+        for mark in [MarkEncoding::Metadata, MarkEncoding::Entry, MarkEncoding::BigEndian] {
+            cases.push((grouping, mark));
+        }
+    }
+    check_each(0..cases.len(), |case| {
+        let (grouping, mark) = cases[*case];
+        // Only the last group, which a snapshot has emptied, tells the index from the term.
+        let mut histories = Vec::from_iter((10..19).map(split_off));
+        histories.push(History::after(Some(19), (40, 6), 0));
+        let mut node = node(grouping, mark, histories);
+        assert_eq!(node.check_readings(), 0);
+        assert_eq!(node.convert(), Outcome::Right);
+        assert!(node.run(&mut Rng::with_seed(1), 2));
+        assert_eq!(node.roll_back(""), Outcome::Right, "{:?}", node.violations);
+        assert_eq!(node.violations, [""; 0]);
+    });
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_mark_that_no_group_can_test_is_a_guess() {
+    let mut node =
+        node(Grouping::TablePerRecord, MarkEncoding::Entry, vec![split_off(1), split_off(2)]);
+    assert_eq!(node.check_readings(), 3);
+    assert_eq!(node.convert(), Outcome::Right);
+    assert!(node.run(&mut Rng::with_seed(1), 2));
+    assert_eq!(node.roll_back(""), Outcome::Refused);
+
+    // The guess names the other field.
+    let layout = fs::read_to_string(node.path("raft.layout")).unwrap();
+    let corrected = layout.replace("purged = \"protobuf 2\"", "purged = \"protobuf 3\"");
+    fs::write(node.path("raft.layout"), corrected).unwrap();
+    assert_eq!(node.roll_back("--redb-layout raft.layout"), Outcome::Right);
+    assert_eq!(node.violations, [""; 0]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_that_contradicts_an_encoding_rules_it_out_for_all() {
+    for (mark, outcome) in
+        [(MarkEncoding::Entry, Outcome::Refused), (MarkEncoding::Metadata, Outcome::Right)]
+    {
+        let store = RaftRsStore { mark_key: "dummy", ..RaftRsStore::plain(Grouping::Tuples, mark) };
+        let histories = vec![split_off(1), History::after(Some(2), (40, 6), 3)];
+        let mut node = Node::new(Application::RaftRs(store), histories);
+        assert_eq!(node.convert(), Outcome::RightWithoutMark);
+        assert!(node.run(&mut Rng::with_seed(1), 1));
+        assert_eq!(node.roll_back("--redb-key purged=dummy"), outcome, "{:?}", node.violations);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_whose_groups_are_all_empty_is_read() {
+    let emptied = |group| History::after(Some(group), (group * 10, 2), 0);
+    let mut node =
+        node(Grouping::TablePerRecord, MarkEncoding::Metadata, (1..=4).map(emptied).collect());
+    // An empty table does not show the form of its keys.
+    assert_eq!(node.check_readings(), 3);
+    let expected = Vec::from_iter((1..=4).map(|group| json!([group.to_string(), group * 10, 2])));
+    assert_eq!(marks(&node.report("inspect n").1), expected);
+    assert_eq!(node.raftlog("verify n --redb-layout raft.layout").0, 0);
+    assert_eq!(node.violations, [""; 0]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_hole_and_lost_entries_in_one_group_are_damage() {
+    for grouping in GROUPINGS {
+        for (lost, code) in [(2, "R101"), (6, "R105")] {
+            let mut damaged = History::after(Some(2), (40, 6), 6);
+            damaged.entries.drain(..lost);
+            let histories = vec![History::after(Some(1), (20, 3), 6), damaged];
+            let (exit_code, report) =
+                node(grouping, MarkEncoding::Metadata, histories).report("verify n");
+            assert_eq!((exit_code, problem_codes(&report)), (1, vec![code]), "{grouping:?}");
+        }
+    }
+}
