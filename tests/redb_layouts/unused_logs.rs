@@ -101,7 +101,7 @@ fn a_trial_copy_that_the_redb_log_has_outrun_is_refused() {
         case.run(0, "mv d/raft.redb.fastlog trial");
         case.out(TRIAL);
         let (log, group) = start(&case, None).unwrap();
-        assert_eq!(own_store::last_index(&log, group).unwrap(), Some(LogIndex(*indexes.end())));
+        assert_eq!(log.last_index(group), Some(LogIndex(*indexes.end())));
     }
 }
 
