@@ -112,9 +112,10 @@ pub(crate) fn ensure_placeholder(settings: &Settings, old: &Path) -> Result<(), 
 /// The error for an old and a new log that both exist and differ.
 fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
     let what = format!(
-        "expected one log, but found a second log at {}, and they differ in {difference}. Keep the \
-         log that the node used last, and move the other out of the directory; compare the term \
-         and last entry of each",
+        "expected one log, but found a second log at {}, and they differ in {difference}. Run \
+         `raftlog verify` on their directory to see which log has writes that the other lacks, \
+         before you move either of them away. If raftlog cannot read one, compare the term and the \
+         last entry of each",
         new.display()
     );
     Error::Import { path: old.to_owned(), what }

@@ -81,9 +81,9 @@ fn refuse_outdated_log(
         let has_diverged = is_converted && !has_old_end;
         if is_behind || has_diverged {
             let what = format!(
-                "expected the node's current log, but {} has entries that it lacks. If the node used that log \
-                 last, move this FastLog out of the directory and convert again; if not, move that \
-                 log out",
+                "expected the node's current log, but {} has entries that it lacks. Run \
+                 `raftlog verify` on their directory to see whether this FastLog also has writes of \
+                 its own, before you move either log away",
                 old_log.display()
             );
             return Err(Error::refused(&settings.path, what));

@@ -131,7 +131,10 @@ fn two_logs_that_differ_are_refused_and_an_exported_log_is_not_created_again() {
     fs.rename(Path::new("/elsewhere"), &node.old()).unwrap();
     old_store(&node).unwrap().call(&Call::Vote(At { term: 9000, node: 1, index: 0 }, false));
     raftlog_vfs::Fs::rename_new(&fs, Path::new("/log.exported"), &node.log()).unwrap();
-    assert!(matches!(program.import(&node).err(), Some(Error::Import { .. })));
+    let Some(Error::Import { what, .. }) = program.import(&node).err() else {
+        panic!("not refused")
+    };
+    assert!(what.contains("Run `raftlog verify`"), "{what}");
     assert!(matches!(program.export(&node), Err(Error::Import { .. })));
 }
 
