@@ -146,6 +146,40 @@ fn what_one_group_confirms_holds_for_all() {
     });
 }
 
+/// A node whose first group has no purge mark in redb, and is the only one to compact on FastLog.
+fn after_first_compaction(store: RaftRsStore, sibling: History) -> Node {
+    let unpurged = History { purged: None, ..History::after(Some(1), (0, 0), 30) };
+    let mut node = Node::new(Application::RaftRs(store), vec![unpurged, sibling]);
+    assert!(node.convert() <= Outcome::RightWithoutMark);
+    assert!(node.run(&mut Rng::with_seed(1), 1));
+    node
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_gets_its_first_mark_in_the_form_that_another_group_confirms() {
+    let marks = [
+        ("compacted", MarkEncoding::Metadata),
+        ("truncated_state", MarkEncoding::BigEndian),
+        ("snapshot_metadata", MarkEncoding::MetadataWithMembers),
+    ];
+    for (mark_key, mark) in marks {
+        let store = RaftRsStore { mark_key, ..RaftRsStore::plain(Grouping::Tuples, mark) };
+        let mut node = after_first_compaction(store, History::after(Some(2), (40, 6), 3));
+        assert_eq!(node.roll_back(""), Outcome::Right, "{mark_key}: {:?}", node.violations);
+        assert_eq!(node.violations, [""; 0]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_gets_no_first_mark_in_a_form_that_is_a_guess() {
+    let store = RaftRsStore::plain(Grouping::Tuples, MarkEncoding::Entry);
+    let mut node = after_first_compaction(store, split_off(2));
+    assert_eq!(node.roll_back(""), Outcome::Refused);
+    assert_eq!(node.violations, [""; 0]);
+}
+
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_mark_that_no_group_can_test_is_a_guess() {

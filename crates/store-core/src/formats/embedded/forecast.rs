@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::api::{Store, StoreError};
+use crate::formats::embedded::gaps::SharedFacts;
 use crate::formats::embedded::{Departure, RollbackGap};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::stale::Leftovers;
@@ -37,10 +38,16 @@ impl Forecast {
         let first = Departure::read(fs, source, group, state.clone())?;
         let mut forecast =
             Forecast { groups: BTreeMap::new(), stranded_members: first.stranded_members() };
+        let mut shared = SharedFacts::default();
+        let mut departures = Vec::new();
         for (position, (group, state)) in groups.iter().enumerate() {
             let departure = first.of_sibling(position, group, state.clone())?;
+            departure.add_facts_to(&mut shared);
+            departures.push((group, departure));
+        }
+        for (group, departure) in departures {
             let leftovers = departure.leftovers();
-            let gaps = departure.gaps();
+            let gaps = departure.gaps(&shared);
             forecast.groups.insert(group.clone(), GroupForecast { gaps, leftovers });
         }
         Ok(forecast)

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Store, StoreError};
 use crate::codec::{Flavor, ValueCodec};
+use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::{self, USE_EXPORT_TO, USE_IMPORT_FROM};
 use crate::formats::embedded::rows::entry_at;
 use crate::formats::embedded::way_back::old_records::OldRecords;
@@ -194,6 +195,14 @@ impl GroupLayout {
     }
 }
 
+/// What the groups of a redb file show about their store. It also holds for a group that has never compacted.
+#[derive(Default)]
+pub(super) struct SharedFacts {
+    marks: SharedEncodings,
+    /// Whether a group has compacted with only a purge mark.
+    keeps_snapshots_elsewhere: bool,
+}
+
 /// A group that is about to leave its redb file.
 pub struct Departure<'d> {
     source: &'d dyn Store,
@@ -302,14 +311,23 @@ impl<'d> Departure<'d> {
         ))
     }
 
+    /// Adds what this group shows about its store.
+    pub(super) fn add_facts_to(&self, shared: &mut SharedFacts) {
+        let Some((layout, state)) = self.for_raft_rs() else { return };
+        if let Some(old) = OldRecords::of(&layout, &state, None) {
+            old.add_marks_to(&mut shared.marks);
+        }
+        shared.keeps_snapshots_elsewhere |= state.compacted.is_some() && state.snapshot.is_none();
+    }
+
     /// What the rollback of the group will lack.
-    pub(super) fn gaps(mut self) -> Vec<RollbackGap> {
+    pub(super) fn gaps(mut self, shared: &SharedFacts) -> Vec<RollbackGap> {
         if is_in_hashicorp_encoding(&self.state) {
             let has_other_rows = self.source.other_contents().iter().any(|(_, rows)| *rows > 0);
             let may_have_mark = has_other_rows || !has_only_term_and_vote(&self.state);
             return Vec::from_iter(may_have_mark.then(unknown_purge_mark));
         }
-        let mut gaps = Vec::from_iter(self.try_raft_rs());
+        let mut gaps = Vec::from_iter(self.try_raft_rs(&shared.marks));
         if gaps.iter().any(|gap| gap.route > RollbackRoute::Migrate) {
             return gaps;
         }
@@ -322,6 +340,9 @@ impl<'d> Departure<'d> {
             }
         } else if let Some(layout) = GroupLayout::of(&state) {
             gaps.extend(layout.unknown_keys(&state));
+            if shared.keeps_snapshots_elsewhere && state.snapshot.is_none() {
+                gaps.retain(|gap| gap.record() != Some(Record::Snapshot));
+            }
         }
         if let Err(stale) =
             refresh_after(&Change::future(&state), (source, group), &mut state, &other_rows)
@@ -334,7 +355,7 @@ impl<'d> Departure<'d> {
 
     /// Tries the start on raft-rs, and the rollback after a compaction. Notes the key of a purge mark that
     /// this rollback can write.
-    fn try_raft_rs(&mut self) -> Option<RollbackGap> {
+    fn try_raft_rs(&mut self, marks: &SharedEncodings) -> Option<RollbackGap> {
         /// Further than any index or term that the file has.
         const AHEAD: u64 = 1_000_003;
         let (layout, mut later) = self.for_raft_rs()?;
@@ -359,7 +380,7 @@ impl<'d> Departure<'d> {
         let mark = match description {
             Some(description) if description.layout.has_purge_mark() => return None,
             Some(_) => Ok(None),
-            None => old.current_mark(&Default::default()),
+            None => old.current_mark(marks),
         };
         match mark {
             Ok(None) if old.needs_no_mark() || old.snapshot_index().is_none() => None,

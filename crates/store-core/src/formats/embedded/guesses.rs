@@ -1,6 +1,7 @@
 //! Keeps a rollback from writing a record under a name that nothing has shown.
 
 use crate::codec::ValueCodec;
+use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
 use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::redb::layout::KeyForm;
@@ -65,12 +66,14 @@ impl GroupLayout {
         &self,
         state: &LogState,
         written: &LogState,
+        shared: &SharedEncodings,
     ) -> Result<(), (String, String)> {
         let is_guess = |record: &Record| {
             let is_written = match (record, self.codec()) {
                 (Record::Purged, ValueCodec::Protobuf(_)) => {
                     written.stable.contains_key(SNAPSHOT_METADATA)
                         && !state.stable.contains_key(SNAPSHOT_METADATA)
+                        && !shared.shows_metadata(SNAPSHOT_METADATA)
                 }
                 (Record::Committed, _) => self.lacks_commit_key(state),
                 _ => written.stable.contains_key(&self.key(state, *record)),

@@ -1,7 +1,7 @@
 //! The record in which a store of raft-rs keeps its last purged entry. raft-rs defines no such record, so
 //! an encoding counts only if it reproduces the stored bytes, with a value that the log agrees with.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codec::Flavor;
 use crate::codec::raft_protobuf::{snapshot_metadata, write_snapshot_metadata};
@@ -111,7 +111,11 @@ pub fn read_purge_record(bytes: &[u8], state: &LogState) -> Option<LogId> {
 
 /// For the key of each purge mark, the encodings that all groups of a FastLog agree with.
 #[derive(Default)]
-pub(super) struct SharedEncodings(BTreeMap<Vec<u8>, Vec<Encoding>>);
+pub(super) struct SharedEncodings {
+    by_key: BTreeMap<Vec<u8>, Vec<Encoding>>,
+    /// The keys under which some group has a mark that its log confirms.
+    confirmed: BTreeSet<Vec<u8>>,
+}
 
 impl SharedEncodings {
     /// Adds what the group with this `state` has stored under `key`.
@@ -121,13 +125,34 @@ impl SharedEncodings {
             return;
         }
         let own = fitting(old, state);
-        let shared = self.0.entry(key.to_vec()).or_insert_with(Encoding::all);
+        // An `Entry` has the same bytes as this metadata.
+        let is_symmetric = own.contains(&Encoding::Metadata)
+            && !has_members(old)
+            && snapshot_metadata(old).is_some_and(|(id, _)| id.index.0 == id.term.0);
+        if !own.is_empty() && !is_symmetric {
+            self.confirmed.insert(key.to_vec());
+        }
+        let shared = self.by_key.entry(key.to_vec()).or_insert_with(Encoding::all);
         if own.is_empty() {
             // Two numbers may only be outdated, but that would not hide the metadata of a snapshot.
             shared.retain(|encoding| *encoding != Encoding::Metadata);
         } else {
             shared.retain(|encoding| own.contains(encoding));
         }
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.by_key.keys().map(Vec::as_slice)
+    }
+
+    pub(super) fn is_confirmed(&self, key: &[u8]) -> bool {
+        self.confirmed.contains(key)
+    }
+
+    /// Whether the groups have shown that the record under `key` is the metadata of a snapshot.
+    pub(super) fn shows_metadata(&self, key: &[u8]) -> bool {
+        self.is_confirmed(key)
+            && self.by_key.get(key).is_some_and(|all| *all == [Encoding::Metadata])
     }
 }
 
@@ -149,7 +174,7 @@ impl MarkWriter<'_> {
     /// and give different bytes, as for a record of zeros.
     pub(super) fn rewritten(&self, key: &[u8], old: &[u8], id: LogId) -> Option<Vec<u8>> {
         let mut encodings = fitting(old, self.state);
-        if let Some(shared) = self.shared.0.get(key) {
+        if let Some(shared) = self.shared.by_key.get(key) {
             encodings.retain(|encoding| shared.contains(encoding));
         }
         let members = if has_members(old) { self.members } else { &[] };
@@ -159,7 +184,7 @@ impl MarkWriter<'_> {
     /// `id` for a group that has no value under `key`. Unless other groups show an encoding, it is the
     /// metadata of a snapshot.
     pub(super) fn created(&self, key: &[u8], id: LogId) -> Option<Vec<u8>> {
-        let shared = self.shared.0.get(key).map(Vec::as_slice);
+        let shared = self.shared.by_key.get(key).map(Vec::as_slice);
         self.write(shared.unwrap_or(&[Encoding::Metadata]), id, self.members)
     }
 

@@ -420,7 +420,8 @@ impl<'s> WayBack<'s> {
         // The schema of one project already implies every key that raftlog knows of that project.
         let accepts_guesses = accepts_keys && !returning.layout.is_of_one_project();
         if !accepts_guesses && self.is_for_application() {
-            let guesses = returning.layout.refuse_guesses(&returning.state, &state);
+            let shared = self.mark_encodings()?;
+            let guesses = returning.layout.refuse_guesses(&returning.state, &state, shared);
             guesses.map_err(|(what, way_out)| refusals.refused(&what, &way_out))?;
         }
         let state = returning.with_new_tables(state);

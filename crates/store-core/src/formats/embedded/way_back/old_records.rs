@@ -182,14 +182,16 @@ impl<'r> OldRecords<'r> {
     pub fn add_marks_to(&self, shared: &mut SharedEncodings) {
         let named = self.boundaries.iter().filter(|record| record.topic == Topic::Purge);
         let declared = self.declared_mark();
-        for key in named.map(|record| record.key).chain(declared.as_deref()) {
+        let unnamed = declared.as_deref().into_iter().chain([SNAPSHOT_METADATA]);
+        for key in named.map(|record| record.key).chain(unnamed) {
             if let Some(old) = self.value(key) {
                 shared.add(key, old, self.state);
             }
         }
     }
 
-    /// The current value of the declared or the stored purge mark. `None` if it needs no change.
+    /// The current value of the purge mark that is declared, stored, or shown by other groups. `None` if it
+    /// needs no change.
     pub fn current_mark(&self, shared: &SharedEncodings) -> Result<Option<NewRecord>, String> {
         let Some(start) = self.state.compacted.or(self.new_start()) else { return Ok(None) };
         let writer =
@@ -223,7 +225,26 @@ impl<'r> OldRecords<'r> {
                 return Err(outgrown(record.key));
             }
         }
-        Ok(mark)
+        Ok(mark.or_else(|| self.first_mark(&writer)))
+    }
+
+    /// The mark of a group that had none in redb, under the key and in the encoding that the other groups
+    /// show. `None` unless they show exactly one such record.
+    fn first_mark(&self, writer: &MarkWriter<'_>) -> Option<NewRecord> {
+        let start = self.new_start()?;
+        let shared = writer.shared;
+        // The documented mark is due only if no snapshot says where the log begins.
+        let may_be_mark = |key: &&[u8]| {
+            *key != SNAPSHOT_METADATA && (may_name_mark(key) || shared.is_confirmed(key))
+        };
+        let keys = Vec::from_iter(shared.keys().filter(may_be_mark));
+        let [key] = keys[..] else { return None };
+        let has_table = self.layout.tables.confs.iter().any(|table| table.row_key(key).is_some());
+        if !shared.is_confirmed(key) || !has_table || self.value(key).is_some() {
+            return None;
+        }
+        let bytes = writer.created(key, start)?;
+        Some(NewRecord { key: key.to_vec(), value: StableValue::bytes(&bytes) })
     }
 
     /// Whether the store has shown that it finds a log that begins after its snapshot without a purge mark.
