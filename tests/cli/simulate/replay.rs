@@ -157,7 +157,7 @@ fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
     for image in 0..images {
         let dir = temp.path().join(image.to_string());
         let dir = dir.to_str().expect("UTF-8");
-        let value = json(&format!("simulate --replay 7f3a:74:{image} {flags} --keep {dir}"), 0);
+        let value = json(&format!("simulate --replay 7f3a:84:{image} {flags} --keep {dir}"), 0);
         let verdict = value["result"]["replayed"]["verdict"].as_str().expect("a verdict");
         let (inspected, verified, codes) = inspect_and_verify(dir);
         let is_torn = verdict.starts_with("torn tail truncated");
@@ -174,7 +174,7 @@ fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
         }
         let is_reported_as_damage = codes.contains("R115") || codes.contains("R116");
         assert!(!is_reported_as_damage, "{verdict}: {codes:?}");
-        let (code, _, _) = run(&format!("simulate --replay 7f3a:74:{image} {flags} --keep {dir}"));
+        let (code, _, _) = run(&format!("simulate --replay 7f3a:84:{image} {flags} --keep {dir}"));
         assert_eq!(code, 12, "an existing directory is not changed");
     }
     assert!(torn > 0, "no torn tail in {images} images");
