@@ -36,7 +36,7 @@ const STATE: &str = "n/state.redb";
 
 #[derive(Debug)]
 pub enum Application {
-    OwnRaft(Design),
+    OwnRaft(Box<Design>),
     RaftRs(RaftRsStore),
 }
 
@@ -79,7 +79,7 @@ impl Node {
         let design = Design::with_marks(rng, start);
         let history = |group| History::at_start(rng, group, (start, 1));
         let histories = design.groups().into_iter().map(history).collect();
-        Node::new(Application::OwnRaft(design), histories)
+        Node::new(Application::OwnRaft(Box::new(design)), histories)
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
