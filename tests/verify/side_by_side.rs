@@ -117,7 +117,7 @@ fn a_second_log_after_a_conversion_in_place_remains_a_fault() {
     case.says("migrate d/raft.redb.fastlog d/raft.redb --to redb", 0, &[]);
     case.says("verify --strict d", 0, &[]);
     fs::copy(fixtures().join("openraft/raft.redb"), case.dir.join("d/raft.redb")).unwrap();
-    assert_ne!(case.json("verify d")["exit_code"], 0);
+    assert_eq!(case.json("verify d")["exit_code"], 3);
     case.says("verify --strict d", 1, &[]);
 }
 

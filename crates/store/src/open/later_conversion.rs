@@ -70,14 +70,16 @@ pub(super) fn note_later_conversion(
             });
             let succession =
                 files.as_ref().and_then(|_| Succession::of(store.as_ref(), other.store.as_ref()));
+            // A log in the place of a placeholder need not descend from the one that was converted.
+            let has_replaced_placeholder = files.as_ref().is_some_and(had_placeholder);
             match succession {
                 Some(Succession::Diverged) => {
                     put_back = Some(divergence(log, &place.file));
                     remedy = choose_log();
                 }
-                Some(Succession::FastLogIsOutdated) => continue,
+                Some(Succession::FastLogIsOutdated) if !has_replaced_placeholder => continue,
                 _ if !has_own_writes(other.store.as_ref(), store.as_ref()) => continue,
-                _ if files.as_ref().is_some_and(had_placeholder) => {
+                _ if has_replaced_placeholder => {
                     let may_lose_writes = has_own_writes(store.as_ref(), other.store.as_ref());
                     remedy = if may_lose_writes { choose_log() } else { keep_fastlog(log) };
                     let found = replaced_placeholder(log, &place.file).with_remedy(remedy.clone());
