@@ -46,7 +46,7 @@ fn a_conversion_is_refused_once_its_redb_log_has_gone_on() {
     case.out("migrate node/log.redb node/log --to fastlog");
     lead(&mut block_on(builder(&case, "source").open()).unwrap(), 1, 10);
     case.run(0, "raftlog migrate source later.redb --to redb && cp later.redb node/log.redb");
-    assert_refused(builder(&case, "node/log"), "has entries that it lacks. Run `raftlog verify`");
+    assert_refused(builder(&case, "node/log"), "has entries that it lacks. Verify their directory");
 }
 
 #[test]

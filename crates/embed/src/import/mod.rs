@@ -112,8 +112,8 @@ pub(crate) fn ensure_placeholder(settings: &Settings, old: &Path) -> Result<(), 
 /// The error for an old and a new log that both exist and differ.
 fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
     let what = format!(
-        "expected one log, but found a second log at {}, and they differ in {difference}. Run \
-         `raftlog verify` on their directory to see which log has writes that the other lacks, \
+        "expected one log, but found a second log at {}, and they differ in {difference}. Verify \
+         their directory with the raftlog tool to see which log has writes that the other lacks, \
          before you move either of them away. If raftlog cannot read one, compare the term and the \
          last entry of each",
         new.display()

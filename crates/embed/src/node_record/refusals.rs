@@ -81,8 +81,8 @@ fn refuse_outdated_log(
         let has_diverged = is_converted && !has_old_end;
         if is_behind || has_diverged {
             let what = format!(
-                "expected the node's current log, but {} has entries that it lacks. Run \
-                 `raftlog verify` on their directory to see whether this FastLog also has writes of \
+                "expected the node's current log, but {} has entries that it lacks. Verify their \
+                 directory with the raftlog tool to see whether this FastLog also has writes of \
                  its own, before you move either log away",
                 old_log.display()
             );

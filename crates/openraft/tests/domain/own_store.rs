@@ -134,7 +134,7 @@ fn two_logs_that_differ_are_refused_and_an_exported_log_is_not_created_again() {
     let Some(Error::Import { what, .. }) = program.import(&node).err() else {
         panic!("not refused")
     };
-    assert!(what.contains("Run `raftlog verify`"), "{what}");
+    assert!(what.contains("Verify their directory"), "{what}");
     assert!(matches!(program.export(&node), Err(Error::Import { .. })));
 }
 
