@@ -11,7 +11,9 @@ use raftlog::model::{Entry, GroupId, LogIndex, LogState, SnapshotNote, Term};
 use raftlog::vfs::os::OsFs;
 use serde_json::{Value, json};
 
-use crate::support::{fixtures, inspect_entries, inspect_states, migrate, run_json, succeed, text};
+use crate::support::{
+    fixtures, inspect_entries, inspect_records, inspect_states, migrate, run_json, succeed, text,
+};
 
 const SEGMENT: &str = "00000001.seg";
 const SECTOR_BYTES: usize = 512;
@@ -37,6 +39,23 @@ fn unreadable(log: &Path) -> Vec<u64> {
     let shown = inspect_entries(log, &[], &[0, 1]);
     let shown = Vec::from_iter(shown.iter().filter_map(|entry| entry["index"].as_u64()));
     (1..=ENTRIES).filter(|index| shown.binary_search(index).is_err()).collect()
+}
+
+/// A sector in the middle of the log that belongs to a single frame. The offsets of the frames depend
+/// on the paths that the log records.
+fn sector_inside_a_frame(log: &Path) -> usize {
+    for record in inspect_records(log, &[0]) {
+        if record["first_index"].as_u64() < Some(ENTRIES / 3) {
+            continue;
+        }
+        let offset = record["place"]["offset_bytes"].as_u64().expect("an offset") as usize;
+        let length = record["place"]["len_bytes"].as_u64().expect("a length") as usize;
+        let sector = offset.div_ceil(SECTOR_BYTES);
+        if (sector + 1) * SECTOR_BYTES <= offset + length {
+            return sector;
+        }
+    }
+    panic!("no frame contains a whole sector");
 }
 
 fn range(first: u64, last: u64) -> Value {
@@ -81,7 +100,10 @@ fn every_sector_of_the_example_costs_at_most_a_page_and_repair_accounts_for_the_
 fn the_finding_names_the_entries_that_cannot_be_read() {
     let dir = tempfile::tempdir().expect("a directory");
     let log = converted_example(dir.path());
-    zero_sector(&log, &fs::read(log.join(SEGMENT)).expect("read"), 81);
+    // If the sector held a single byte of a frame, `repair` would correct that frame and name fewer
+    // entries than `verify`.
+    let sector = sector_inside_a_frame(&log);
+    zero_sector(&log, &fs::read(log.join(SEGMENT)).expect("read"), sector);
     let lost = unreadable(&log);
     let words = format!("entries {} … {} cannot be read", lost[0], lost[lost.len() - 1]);
     let out = dir.path().join("out");
