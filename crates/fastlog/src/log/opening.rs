@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::FastLog;
-use super::old_log_stamp::is_outrun;
+use super::old_log::Converted;
 use crate::counters::SyncMeter;
 use crate::error::Error;
 use crate::extended_options::ExtendedOptions;
@@ -52,16 +52,15 @@ impl FastLog {
     /// they are missing. Otherwise the log must exist, because a node that starts empty beside
     /// its unconverted log could vote twice.
     ///
-    /// Until the program has appended to a converted log, that log is refused if the data in `old` has
-    /// changed since the conversion. This is not checked if the conversion has left other tables in that
-    /// file, or was made by raftlog 0.8.0 or earlier.
+    /// A converted log is refused if the redb log at `old` has since got an entry or a vote that it
+    /// lacks. The program may keep other tables in that file, and may have it open.
     ///
     /// `redb_layout` is the text of the program's layout file. It is stored in the group's stable key
     /// `raftlog.redb-layout`, so that `raftlog migrate` can roll back a node that never had a redb log.
     ///
     /// # Errors
     /// `NotFound` if something is at `old` and `dir` has no log; `Unsupported` if the log has several
-    /// groups, or if `old` has changed; otherwise as [`FastLog::open_or_create`].
+    /// groups, or if `old` has later writes; otherwise as [`FastLog::open_or_create`].
     pub fn on_disk_replacing(
         dir: impl AsRef<Path>,
         old: impl AsRef<Path>,
@@ -179,9 +178,9 @@ impl ExtendedOptions {
                 opened => opened?,
             }
         };
-        let group = match log.groups().as_slice() {
-            [(_, only)] => *only,
-            [] if is_new => log.create_group(&GroupId::Unnamed)?,
+        let (id, group) = match log.groups().as_slice() {
+            [(id, only)] => (id.clone(), *only),
+            [] if is_new => (GroupId::Unnamed, log.create_group(&GroupId::Unnamed)?),
             [] => return Err(unconverted()),
             several => {
                 let what = format!("expected one group, found {}", several.len());
@@ -189,7 +188,9 @@ impl ExtendedOptions {
             }
         };
         let state = log.state(group).unwrap_or_default();
-        if is_outrun(&OsFs, old, &state).map_err(|error| IoError::new("read", old, error))? {
+        let read = |index| log.read(group, index);
+        let converted = Converted { name: id.name().unwrap_or(""), state: &state, read: &read };
+        if converted.is_outrun_by(&OsFs, old)? {
             let what = format!(
                 "{} has changed since it was converted, so this FastLog may lack acknowledged \
                  writes. Verify this FastLog with raftlog, which compares the two logs and \

@@ -1,0 +1,235 @@
+//! Tells whether the redb log that a FastLog replaces has got writes that the FastLog lacks.
+//!
+//! The note of a converted group says where the redb file has its entries and its vote, and where the log
+//! ended. Only those rows are compared, because the program may keep its state machine in the same file.
+//! The [`OldLogStamp`] covers the whole file, and so also the rows that the engine cannot decode.
+
+mod json;
+mod numbers;
+mod redb_file;
+mod stamp;
+
+use std::io::{self, ErrorKind};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use crate::error::Error;
+use numbers::{KeyPattern, read_field};
+use raftlog_model::bytes::crc32;
+use raftlog_model::{Entry, IndexRange, IoError, LogIndex, LogState};
+use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile};
+use redb_file::RedbFile;
+pub use stamp::OldLogStamp;
+
+/// A group that was converted from redb.
+pub(super) struct Converted<'g> {
+    /// Empty for the unnamed group.
+    pub(super) name: &'g str,
+    pub(super) state: &'g LogState,
+    pub(super) read: &'g dyn Fn(LogIndex) -> Result<Option<Entry>, Error>,
+}
+
+/// What the redb file has now.
+#[derive(Default)]
+struct OldLog {
+    /// The index and the row of its last entry. `None` if it has none, or the keys cannot be decoded.
+    last_entry: Option<(u64, Vec<u8>)>,
+    /// Whether it has a term, a vote or a purge mark that the FastLog lacks.
+    has_later_record: bool,
+    /// Whether tables that are no part of the log have rows.
+    has_other_rows: bool,
+}
+
+impl Converted<'_> {
+    /// Whether the file at `old` has an entry or a vote that this group lacks.
+    pub(super) fn is_outrun_by(&self, fs: &dyn Fs, old: &Path) -> Result<bool, Error> {
+        // Without this path, the group is a new log or only a part of its source.
+        if self.noted("node.old_log").is_none() {
+            return Ok(false);
+        }
+        let failed = |error| Error::from(IoError::new("read", old, error));
+        let stamp = self.noted("node.old_log_stamp").and_then(OldLogStamp::from_text);
+        let is_unused = stamp.as_ref().is_some_and(|stamp| stamp.last_index == self.last_index());
+        let file = match open_file(fs, old) {
+            Ok(Some(file)) => file,
+            Ok(None) => return Ok(false),
+            // An operator may have locked the old program out of a log that is no longer needed.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied && !is_unused => {
+                return Ok(false);
+            }
+            Err(error) => return Err(failed(error)),
+        };
+        if let Some(stamp) = &stamp
+            && stamp.matches(file.as_ref()).map_err(failed)?
+        {
+            return Ok(false);
+        }
+        let old_log = match self.read_old_log(file.as_ref()) {
+            Ok(old_log) => old_log,
+            // A placeholder or a damaged file shows no write.
+            Err(error) if redb_file::is_malformed(&error) => OldLog::default(),
+            Err(error) => return Err(failed(error)),
+        };
+        if old_log.has_later_record {
+            return Ok(true);
+        }
+        let Some((index, row)) = &old_log.last_entry else { return Ok(is_unused) };
+        // The state machine may have written its first rows since the conversion.
+        let is_shared = old_log.has_other_rows && self.noted("other_tables") != Some("split-off");
+        Ok(self.lacks_entry(*index, row)? || (is_unused && !is_shared))
+    }
+
+    fn noted(&self, path: &str) -> Option<&str> {
+        json::find(std::str::from_utf8(&self.state.note).ok()?, path)
+    }
+
+    fn noted_number(&self, path: &str) -> Option<u64> {
+        self.noted(path)?.parse().ok()
+    }
+
+    fn noted_list(&self, path: &str) -> Vec<&str> {
+        self.noted(path).map(json::items).unwrap_or_default()
+    }
+
+    fn last_index(&self) -> u64 {
+        let compacted = self.state.compacted.map(|id| id.index);
+        self.state.bounds.map(IndexRange::last).max(compacted).unwrap_or_default().0
+    }
+
+    /// The name of the table in a `place` or a record of the note.
+    fn table_of(&self, place: &str) -> Option<String> {
+        Some(json::find(place, "table")?.replace("{group}", self.name).replace("{}", self.name))
+    }
+
+    fn read_old_log(&self, file: &dyn VfsFile) -> io::Result<OldLog> {
+        let file = RedbFile::open(file)?;
+        let places = self.noted_list("seen");
+        let own_tables = Vec::from_iter(places.iter().filter_map(|place| self.table_of(place)));
+        let mut old_log = OldLog {
+            has_other_rows: file.tables_with_rows().any(|name| !own_tables.contains(name)),
+            ..OldLog::default()
+        };
+        for place in places {
+            if json::find(place, "role") == Some("entries") {
+                old_log.last_entry = self.last_entry_in(&file, place)?;
+            }
+            // hashicorp/raft's encoding has a name, and so no layout.
+            if json::find(place, "key") == Some("CurrentTerm")
+                && self.noted("described").is_none()
+                && let Some(row) = self.row_of(&file, place)?
+            {
+                let own_row = self.stable_value(b"CurrentTerm");
+                old_log.has_later_record |= self.is_later_term("u64be", &row, own_row);
+            }
+        }
+        for record in self.noted_list("described.layout.record") {
+            if is_of_log(record)
+                && let Some(row) = self.row_of(&file, record)?
+            {
+                old_log.has_later_record |= self.is_later_record(record, &row);
+            }
+        }
+        Ok(old_log)
+    }
+
+    fn last_entry_in(
+        &self,
+        file: &RedbFile<'_>,
+        place: &str,
+    ) -> io::Result<Option<(u64, Vec<u8>)>> {
+        let Some(table) = self.table_of(place).and_then(|name| file.table(&name)) else {
+            return Ok(None);
+        };
+        let pattern = self.noted("described.layout.log.key");
+        let Some(pattern) = KeyPattern::new(pattern, &table.key_type) else { return Ok(None) };
+        let mut last: Option<(u64, Vec<u8>)> = None;
+        file.visit_backwards(table, &mut |key, row| {
+            let Some(index) = pattern.index_in(key) else { return ControlFlow::Continue(()) };
+            if last.as_ref().is_none_or(|(highest, _)| index > *highest) {
+                last = Some((index, row.to_vec()));
+            }
+            if pattern.is_ordered { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok(last)
+    }
+
+    fn row_of(&self, file: &RedbFile<'_>, record: &str) -> io::Result<Option<Vec<u8>>> {
+        let Some(table) = self.table_of(record).and_then(|name| file.table(&name)) else {
+            return Ok(None);
+        };
+        file.value_of(table, &json::find(record, "key").unwrap_or("").replace("{group}", self.name))
+    }
+
+    fn stable_value(&self, key: &[u8]) -> Option<&[u8]> {
+        self.state.stable.get(key).map(|value| &*value.bytes)
+    }
+
+    /// Whether the group lacks the entry at `index`, with which the old log ends in this `row`.
+    fn lacks_entry(&self, index: u64, row: &[u8]) -> Result<bool, Error> {
+        let Some(source_end) = self.noted_number("source_end") else { return Ok(false) };
+        let entry = (self.read)(LogIndex(index))?;
+        let payload = entry.as_ref().map(Entry::payload_bytes).filter(|bytes| !bytes.is_empty());
+        let differs = payload.map(|bytes| !row.windows(bytes.len()).any(|part| part == bytes));
+        if index == source_end {
+            // A later leader may have replaced this entry in either log. Only with a layout is the
+            // payload certain to have the bytes of the row.
+            let left_term = self.noted_number("left_terms.0");
+            let is_as_converted = entry.as_ref().is_some_and(|own| Some(own.term.0) == left_term);
+            let has_layout = self.noted("described").is_some();
+            return Ok(is_as_converted && has_layout && differs == Some(true));
+        }
+        // Rows below the purge mark of an empty log were not converted.
+        let was_empty = self.noted_number("left_with.0") > Some(source_end);
+        if was_empty && index < source_end {
+            return Ok(false);
+        }
+        Ok(differs.unwrap_or(index != self.last_index()))
+    }
+
+    /// Whether the `row` of a `record` of the layout shows a write that the group lacks.
+    fn is_later_record(&self, record: &str, row: &[u8]) -> bool {
+        let field = |role| json::find(record, role);
+        let key = format!("{}/{}", field("table").unwrap_or(""), field("key").unwrap_or(""));
+        let own_row = self.stable_value(key.as_bytes());
+        if own_row == Some(row) {
+            return false;
+        }
+        if field("current_term").is_some_and(|term| self.is_later_term(term, row, own_row)) {
+            return true;
+        }
+        if field("purged").and_then(|purged| read_field(purged, row)) > Some(self.last_index()) {
+            return true;
+        }
+        // While the group is in the term of the conversion, any new vote is one that it lacks.
+        let is_vote =
+            field("vote").or(field("current_term")).is_some() && field("commit").is_none();
+        let term = self.state.hard.term.map(|term| term.0);
+        let converted_values = self.noted_list("leftovers.values");
+        is_vote
+            && term == self.noted_number("left_terms.1")
+            && !converted_values.is_empty()
+            && !converted_values.contains(&crc32(row).to_string().as_str())
+    }
+
+    /// The program may keep its term in the HardState, or in `own_row`, the converted record.
+    fn is_later_term(&self, field: &str, row: &[u8], own_row: Option<&[u8]>) -> bool {
+        let in_record = own_row.and_then(|own_row| read_field(field, own_row));
+        let own_term = self.state.hard.term.map(|term| term.0).max(in_record);
+        read_field(field, row) > Some(own_term.unwrap_or(0))
+    }
+}
+
+/// Whether a `record` of the layout has a vote or a purge mark, and the state machine does not write it.
+fn is_of_log(record: &str) -> bool {
+    let has = |role: &str| json::find(record, role).is_some();
+    (has("current_term") || has("vote") || has("purged")) && !has("applied") && !has("snapshot")
+}
+
+/// `None` if no file is at `path`.
+fn open_file(fs: &dyn Fs, path: &Path) -> io::Result<Option<Box<dyn VfsFile>>> {
+    match fs.metadata(path) {
+        Ok(found) if found.kind == FileKind::File => fs.open(path, OpenMode::Read).map(Some),
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => Ok(None),
+    }
+}
