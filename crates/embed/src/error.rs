@@ -88,7 +88,7 @@ impl fmt::Display for Error {
             Error::Settings(what) | Error::Codec(what) => f.write_str(what),
             Error::OwnStore { path, action, why } => write!(
                 f,
-                "{}: cannot {action}: {why}. The log that the node used last is unchanged",
+                "{}: cannot {action}: {why}. The node's current log is unchanged",
                 path.display()
             ),
         }

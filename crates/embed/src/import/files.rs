@@ -280,8 +280,9 @@ impl Files<'_> {
         }
         if self.holds_data(path)? {
             let what = format!(
-                "expected either this or {}, which an import left behind, but found both. Keep the \
-                 one that the node used last, and move the other out of the directory",
+                "expected either this or {}, which an import left behind, but found both. Either \
+                 may have writes that the other lacks, even if the node has not used it since. Compare \
+                 them with the raftlog tool before you move either out of the directory",
                 copy.display()
             );
             return Err(Error::Import { path: path.to_owned(), what });
