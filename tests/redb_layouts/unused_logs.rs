@@ -153,6 +153,184 @@ fn a_trial_copy_with_its_own_state_machine_is_refused_too() {
     assert!(matches!(start(&case, None), Err(Error::Unsupported { .. })));
 }
 
+/// A trial copy of each kind that has no stamp: of a file with a state machine, and by release 0.8.0.
+fn trials_without_stamp() -> [Case; 2] {
+    let shared = node();
+    add_order(&shared, "first");
+    shared.out(&format!("{TRIAL} --allow-loss other-tables"));
+    [shared, Case::beside("trial-0.8.0")]
+}
+
+fn set_old(case: &Case, key: &str, number: u64) {
+    write_old(case, |transaction| {
+        transaction.open_table(META).unwrap().insert(key, number).unwrap();
+    });
+}
+
+/// The redb build removes its entries below `first`, and stores no purge mark.
+fn purge_old(case: &Case, first: u64) {
+    write_old(case, |transaction| {
+        transaction.open_table(LOG).unwrap().retain(|index, _| index >= first).unwrap();
+    });
+}
+
+#[track_caller]
+fn assert_refused(case: &Case) {
+    assert!(matches!(start(case, None), Err(Error::Unsupported { .. })));
+}
+
+#[test]
+fn an_outdated_copy_is_refused_without_a_stamp() {
+    // The term stays 5, so only the entries show that the redb build has run.
+    for indexes in [101..=2000, 99..=99, 100..=100] {
+        for case in trials_without_stamp() {
+            run_old(&case, indexes.clone(), 5);
+            assert_refused(&case);
+        }
+    }
+    for case in trials_without_stamp() {
+        set_old(&case, "current_term", 6);
+        assert_refused(&case);
+    }
+    let [shared, _] = trials_without_stamp();
+    set_old(&shared, "voted_for", 77);
+    assert_refused(&shared);
+}
+
+#[test]
+fn a_fastlog_in_use_is_refused_once_the_redb_build_has_run_too() {
+    for last in [105, 110, 120] {
+        let case = node();
+        case.out(TRIAL);
+        run_new(&case, 101..=110, 6);
+        run_old(&case, 101..=last, 6);
+        assert_refused(&case);
+    }
+    let case = node();
+    case.out(TRIAL);
+    run_new(&case, 101..=110, 6);
+    set_old(&case, "current_term", 7);
+    assert_refused(&case);
+    assert_diverged(&case);
+}
+
+#[test]
+fn a_state_machine_may_write_to_the_old_file_at_any_time() {
+    let stamped = node();
+    stamped.out(TRIAL);
+    for case in trials_without_stamp().into_iter().chain([stamped]) {
+        add_order(&case, "second");
+        set_old(&case, "last_applied", 100);
+        let database = Database::open(case.path("d/raft.redb")).unwrap();
+        let (log, group) = start(&case, None).unwrap();
+        vote_in_keys(&log, group, 101..=105, 7);
+        drop((log, database));
+        run_new(&case, 99..=110, 8);
+        add_order(&case, "third");
+        drop(start(&case, None).unwrap());
+        // The application frees the space of its old entries.
+        for first in [50, 101] {
+            purge_old(&case, first);
+            drop(start(&case, None).unwrap());
+        }
+    }
+}
+
+#[test]
+fn logs_with_other_keys_are_compared_too() {
+    const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("raft_log");
+    let keys: [fn(u64) -> Vec<u8>; 4] = [
+        |index| index.to_be_bytes().to_vec(),
+        |index| index.to_le_bytes().to_vec(),
+        |index| format!("log/{index:020}").into_bytes(),
+        |index| format!("log/{index}").into_bytes(),
+    ];
+    for key in keys {
+        let case = node();
+        let append = |indexes: RangeInclusive<u64>| {
+            write_old(&case, |transaction| {
+                let mut log = transaction.open_table(ROWS).unwrap();
+                for index in indexes {
+                    log.insert(key(index).as_slice(), row(index, 5, "old").as_slice()).unwrap();
+                }
+            });
+        };
+        write_old(&case, |transaction| assert!(transaction.delete_table(LOG).unwrap()));
+        append(1..=300);
+        add_order(&case, "first");
+        case.out(&format!("{TRIAL} --allow-loss other-tables"));
+        add_order(&case, "second");
+        drop(start(&case, None).unwrap());
+        append(301..=301);
+        assert_refused(&case);
+    }
+}
+
+#[test]
+fn a_redb_log_with_only_the_writes_of_the_fastlog_does_not_prevent_a_start() {
+    let case = node();
+    case.out("migrate d --in-place");
+    run_new(&case, 101..=110, 6);
+    case.out("migrate d/raft.redb.fastlog d/raft.redb --to redb");
+    run_new(&case, 111..=120, 7);
+    drop(start(&case, None).unwrap());
+}
+
+#[test]
+fn only_a_shared_entry_proves_that_a_fastlog_is_not_needed() {
+    let advice = |case: &Case, code| remedies(&case.report(code, "verify d/raft.redb.fastlog"));
+    for conversion in ["migrate d --in-place", TRIAL] {
+        let case = node();
+        case.out(conversion);
+        empty_old(&case);
+        run_old(&case, 200..=300, 6);
+        assert_eq!(advice(&case, 0), ["convert-again later-writes"]);
+    }
+
+    let case = node();
+    case.out(TRIAL);
+    run_old(&case, 101..=300, 6);
+    purge_old(&case, 90);
+    assert_eq!(advice(&case, 0), ["convert-again nothing"]);
+    // Another history has other commands in the same terms.
+    run_old(&case, 90..=100, 4);
+    run_old(&case, 101..=300, 6);
+    assert_diverged(&case);
+}
+
+#[test]
+fn a_redb_log_that_a_snapshot_has_emptied_may_start_beside_its_trial_copy() {
+    for term in [5, 6] {
+        let case = node();
+        set_old(&case, "commit_index", 90);
+        case.out(TRIAL);
+        purge_old(&case, 101);
+        set_old(&case, "current_term", term);
+        let report = case.report(0, "verify d --before-start");
+        assert_eq!(remedies(&report), ["convert-again later-writes"], "{report:#}");
+        assert_refused(&case);
+    }
+}
+
+#[test]
+fn the_journal_shows_that_a_fastlog_is_missing() {
+    let case = node();
+    case.out("migrate d --in-place");
+    case.run(0, "rm d/raft.redb; cp started-empty.redb d/raft.redb; mv d/raft.redb.fastlog moved");
+    assert_eq!(remedies(&case.report(3, "verify d")), ["find-log own-copy-or-later-writes"]);
+    case.run(0, "mv moved d/raft.redb.fastlog");
+    assert_diverged(&case);
+
+    // A rollback by hand leaves the same journal.
+    let case = node();
+    case.out("migrate d --in-place");
+    case.out("migrate d/raft.redb.fastlog d/raft.redb --to redb");
+    case.run(0, "mv d/raft.redb.fastlog moved");
+    assert_eq!(remedies(&case.report(0, "verify d")), [""; 0]);
+    purge_old(&case, 101);
+    case.out("verify d --before-start");
+}
+
 #[test]
 fn a_missing_placeholder_is_a_note() {
     let case = node();

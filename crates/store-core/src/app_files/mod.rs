@@ -31,8 +31,8 @@ pub use state::{
     kind_of_store, purged_up_to, states_of, why_outdated,
 };
 pub use succession::{
-    Succession, has_moved_on, has_own_writes, has_same_last_entries, is_ahead, is_earlier_copy,
-    is_source_of,
+    Succession, continues_history, has_lost_records, has_moved_on, has_own_writes,
+    has_same_last_entries, is_ahead, is_earlier_copy, is_source_of,
 };
 
 /// The default path of the FastLog that replaces the redb log at `old_log`.

@@ -36,6 +36,33 @@ pub fn has_same_last_entries(log: &dyn Store, other: &dyn Store) -> Option<bool>
     log.groups().ok()?.iter().filter_map(is_same).reduce(|all, next| all && next)
 }
 
+/// Whether the files prove that the `old` log has every entry of its `fastlog`, or what a later leader has
+/// put in its place.
+pub fn continues_history(old: &dyn Store, fastlog: &dyn Store) -> bool {
+    /// A later leader replaces only the last few entries.
+    const SEARCHED_MAX: usize = 64;
+    let is_unproven = |group: &GroupId, state: &LogState, old_state: &LogState| {
+        let copy = Side { log: fastlog, group, state };
+        let old = Side { log: old, group, state: old_state };
+        let Some(last) = last_index(state) else { return false };
+        let is_shared =
+            |index| state.schema == old_state.schema && copy.differs_at(old, index) == Some(false);
+        // Only in a trial copy are the last entries certain to have been in the old log.
+        let searched = if is_unused_trial(state) { SEARCHED_MAX } else { 1 };
+        let mut indexes = (0..=last.0).rev().take(searched).map(LogIndex);
+        !indexes.any(is_shared)
+    };
+    matches!(any_group(fastlog, old, &is_unproven), Ok(false))
+}
+
+/// Whether a log with this `state` lacks a commit index or a purge mark that it had in the `earlier` state.
+/// That tells a log that was created again from one that a snapshot has emptied.
+pub fn has_lost_records(state: &LogState, earlier: &LogState) -> bool {
+    state.hard.commit < earlier.hard.commit
+        || (state.compacted.is_none() && earlier.compacted.is_some())
+        || state.hard.term < earlier.hard.term
+}
+
 /// Whether any group has got further in `log` than in `other`, by its last index or its current term.
 ///
 /// # Errors
@@ -77,6 +104,10 @@ impl Succession {
         for group in fastlog.groups().ok()?.iter().filter(|group| old_groups.contains(group)) {
             let old = Side { log: old, group, state: &old.state(group).ok()? };
             let copy = Side { log: fastlog, group, state: &fastlog.state(group).ok()? };
+            if may_have_installed_snapshot(old, copy) {
+                old_has_writes = true;
+                continue;
+            }
             old_has_writes |= has_written_since(old, copy);
             fastlog_has_writes |= is_needed_beside(copy, old);
         }
@@ -103,6 +134,11 @@ impl Side<'_> {
 
     fn last_term(self) -> Option<Term> {
         Some(self.entry(last_index(self.state)?)?.term)
+    }
+
+    /// The lowest index at which both logs may have an entry.
+    fn first_common_index(self, other: Side<'_>) -> Option<LogIndex> {
+        Some(self.state.bounds?.first().max(other.state.bounds?.first()))
     }
 
     /// Whether `other` has another entry at `index`. `None` unless both have an entry there.
@@ -132,13 +168,31 @@ impl Side<'_> {
     }
 }
 
+/// Whether the `old` log looks as it does after a snapshot, in an application that stores no purge mark,
+/// while its `copy` was never used.
+fn may_have_installed_snapshot(old: Side<'_>, copy: Side<'_>) -> bool {
+    last_index(old.state).is_none()
+        && copy.state.bounds.is_some()
+        && is_unused_trial(copy.state)
+        && !has_lost_records(old.state, copy.state)
+}
+
+/// Whether a group in FastLog ends as it was converted, and no placeholder has replaced its old log.
+fn is_unused_trial(state: &LogState) -> bool {
+    let record = RedbNote::read(&state.note).node;
+    has_moved_on(state, state) == Some(false)
+        && record.is_some_and(|record| !record.has_placeholder)
+}
+
 /// Whether the `old` log has got an entry or a vote since the conversion that its `copy` lacks.
 fn has_written_since(old: Side<'_>, copy: Side<'_>) -> bool {
     if has_later_term(old.state, copy.state) {
         return true;
     }
     match has_moved_on(old.state, copy.state) {
-        Some(false) => false,
+        Some(false) => {
+            current_candidate(&copy.state.hard).is_none() && has_other_vote(old.state, copy.state)
+        }
         Some(true) => old.has_own_writes(copy) || has_other_vote(old.state, copy.state),
         None => last_index(old.state) > last_index(copy.state),
     }
@@ -149,6 +203,13 @@ fn is_needed_beside(copy: Side<'_>, old: Side<'_>) -> bool {
     // An application that has started without its log has begun another history.
     let first = copy.state.bounds.map(IndexRange::first);
     if first.and_then(|first| copy.differs_at(old, first)) == Some(true) {
+        return true;
+    }
+    // No leader writes two entries with the same index and term.
+    if let Some(index) = copy.first_common_index(old)
+        && copy.differs_at(old, index) == Some(true)
+        && copy.entry(index).map(|own| own.term) == old.entry(index).map(|other| other.term)
+    {
         return true;
     }
     let is_unused = has_moved_on(copy.state, copy.state) == Some(false)

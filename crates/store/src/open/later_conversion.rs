@@ -12,8 +12,7 @@ use crate::api::{
 };
 use crate::formats::redb::described::ConfirmedLayout;
 use crate::open::app_files::{
-    AppFiles, Succession, has_own_writes, has_same_last_entries, is_same_place, is_source_of,
-    usual_fastlog,
+    AppFiles, Succession, continues_history, has_own_writes, is_same_place, usual_fastlog,
 };
 use crate::open::{Found, Input, OpenStore, Opener, recognise};
 use crate::servers::original_of;
@@ -175,15 +174,24 @@ fn missing_placeholder(path: &Path) -> Finding {
 /// This is only a note, because the application may go on with the `old` log.
 fn outdated(old: &OpenStore, path: &Path, fastlog: &dyn Store) -> Finding {
     let old_log = old.description.store.display();
-    let found = format!("this FastLog is outdated: {old_log} has later writes");
-    // The old log may have purged the entries that would show that it has those of the FastLog.
-    let is_contained = is_source_of(fastlog, fastlog)
-        || has_same_last_entries(fastlog, old.store.as_ref()) == Some(true);
-    let loss = if is_contained { Loss::Nothing } else { Loss::LaterWrites };
-    let step = format!(
+    let mut found = format!("this FastLog is outdated: {old_log} has later writes");
+    let mut loss = Loss::Nothing;
+    let mut step = format!(
         "Before the FastLog build starts, move this FastLog out of the directory, and convert \
          {old_log} again"
     );
+    // The old log may have purged the entries that would show its history, or may be another log.
+    if !continues_history(old.store.as_ref(), fastlog) {
+        found = format!(
+            "this FastLog may be outdated: {old_log} has changed, but no entry shows that it \
+             continues the same history"
+        );
+        loss = Loss::LaterWrites;
+        step.push_str(
+            ", but only if the node has run on that log all along; otherwise this FastLog has the \
+             node's only copy of its entries",
+        );
+    }
     Finding::note(Rule::STRAY_FILES, found)
         .at(place_of(path))
         .as_severity(Severity::Info)

@@ -13,6 +13,7 @@ mod kept_logs;
 mod later_conversion;
 #[doc(hidden)]
 pub mod live;
+mod missing_fastlog;
 
 mod newer_log;
 
@@ -50,6 +51,8 @@ pub use hidden_log::hidden_log;
 pub use kept_logs::{kept_beside, kept_log};
 #[doc(hidden)]
 pub use later_conversion::{check_old_log, is_divergence};
+#[doc(hidden)]
+pub use missing_fastlog::check_missing_fastlog;
 
 #[doc(hidden)]
 pub use {

@@ -8,7 +8,9 @@ use crate::model::{AppendInstant, Finding, IndexRange, LogIndex};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
 use crate::state_store::LiveCopy;
-use crate::store::open::{Opener, check_old_log, is_divergence, snapshot_folders};
+use crate::store::open::{
+    Opener, check_missing_fastlog, check_old_log, is_divergence, snapshot_folders,
+};
 use crate::store::servers::Advisor;
 use crate::store::{Found, Input, Level, OpenError, OpenStore};
 use crate::verify::{
@@ -43,6 +45,7 @@ impl Check<'_> {
 
         if location.is_real_disk() && !request.open.alone {
             outcome.add(check_old_log(self.fs, self.clock, &opened).into_iter().collect());
+            outcome.add(check_missing_fastlog(self.fs, self.clock, &opened).into_iter().collect());
         }
 
         report.start = self.predict_start(source, &node, location);
