@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::own_store;
 use crate::support::case::Case;
+use crate::support::stores::write_bolt_log;
 
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("raft_log");
 const META: TableDefinition<'_, &str, u64> = TableDefinition::new("raft_meta");
@@ -264,6 +265,19 @@ fn logs_with_other_keys_are_compared_too() {
         append(301..=301);
         assert_refused(&case);
     }
+}
+
+#[test]
+fn a_log_in_the_encoding_of_hashicorp_is_compared_too() {
+    let case = Case::empty();
+    write_bolt_log(&case.path("earlier.db"), &[(1, 1), (2, 1)]);
+    write_bolt_log(&case.path("later.db"), &[(1, 1), (2, 1), (3, 1)]);
+    case.run(0, "mkdir d; raftlog migrate earlier.db d/raft.redb --to redb");
+    add_order(&case, "first");
+    case.out(&format!("{TRIAL} --allow-loss other-tables"));
+    drop(start(&case, None).unwrap());
+    case.run(0, "rm d/raft.redb; raftlog migrate later.db l.redb --to redb; mv l.redb d/raft.redb");
+    assert_refused(&case);
 }
 
 #[test]

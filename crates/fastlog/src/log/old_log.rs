@@ -101,15 +101,38 @@ impl Converted<'_> {
         Some(json::find(place, "table")?.replace("{group}", self.name).replace("{}", self.name))
     }
 
+    /// The tables and records of the log. The note lists them unless the log is in hashicorp/raft's
+    /// encoding, whose tables it names only if they are not the usual ones.
+    fn places(&self) -> Vec<String> {
+        let seen = self.noted_list("seen");
+        if !seen.is_empty() || self.noted("described").is_some() {
+            return seen.into_iter().map(str::to_owned).collect();
+        }
+        let table = |path: &str, usual: &str| {
+            if self.name.is_empty() {
+                return self.noted(&format!("{path}.names.bare")).unwrap_or(usual).to_owned();
+            }
+            let part = |position: u8| self.noted(&format!("{path}.names.around.{position}"));
+            match part(0).zip(part(1)) {
+                Some((before, after)) => format!("{before}{{}}{after}"),
+                None => format!("{usual}/{{}}"),
+            }
+        };
+        vec![
+            format!(r#"{{"table":"{}","role":"entries"}}"#, table("logs", "logs")),
+            format!(r#"{{"table":"{}","key":"CurrentTerm"}}"#, table("confs.0", "conf")),
+        ]
+    }
+
     fn read_old_log(&self, file: &dyn VfsFile) -> io::Result<OldLog> {
         let file = RedbFile::open(file)?;
-        let places = self.noted_list("seen");
+        let places = self.places();
         let own_tables = Vec::from_iter(places.iter().filter_map(|place| self.table_of(place)));
         let mut old_log = OldLog {
             has_other_rows: file.tables_with_rows().any(|name| !own_tables.contains(name)),
             ..OldLog::default()
         };
-        for place in places {
+        for place in &places {
             if json::find(place, "role") == Some("entries") {
                 old_log.last_entry = self.last_entry_in(&file, place)?;
             }
