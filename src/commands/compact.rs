@@ -234,7 +234,8 @@ fn replace_in_place(
     let change = change_for(&node, &log)?;
     // Scripts expect the exit code of the copy, whatever else `verify` finds in the node afterwards.
     let exit = answer.exit;
-    let (changed, _) = node.execute(&change, Losses::NONE).inspect_err(|_| forget_copy(answer))?;
+    let (mut changed, _) =
+        node.execute(&change, Losses::NONE).inspect_err(|_| forget_copy(answer))?;
     if job.request.dry_run && plan.fits_in_memory() {
         let rehearsed = node.rehearse(Losses::NONE, |in_memory, node| {
             let log = node.scratch()?;
@@ -246,7 +247,7 @@ fn replace_in_place(
             )?;
             change_for(node, &log)
         });
-        rehearsed.inspect_err(|_| forget_copy(answer))?;
+        changed.is_only_plan = rehearsed.inspect_err(|_| forget_copy(answer))?.is_only_plan;
     }
     node.report(changed, change.new_log_path(), answer);
     answer.exit = exit;

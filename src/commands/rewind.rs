@@ -228,9 +228,10 @@ fn execute(
     if arguments.target_args.dry_run && in_place.lease.fits_in_memory(&arguments.base) {
         let mut real = arguments.clone();
         real.target_args.dry_run = false;
-        changed.foreseen = in_place.rehearse(allowed, |in_memory, in_place| {
+        let rehearsed = in_place.rehearse(allowed, |in_memory, in_place| {
             Ok(prepare(in_memory, &real, cut, in_place)?.1)
         })?;
+        changed.add_rehearsal(rehearsed);
     }
     Ok(changed)
 }

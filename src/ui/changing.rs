@@ -300,18 +300,18 @@ impl InPlace<'_> {
     }
 
     /// Ends a dry run whose plan has passed the gate. `write` does the work of the real job in the session
-    /// that it is given, which keeps all writes in memory. Returns the findings that the node would have.
+    /// that it is given, which keeps all writes in memory. Returns the report on that result.
     pub fn rehearse(
         &mut self,
         allowed: Losses,
         write: impl FnOnce(&Session, &mut Self) -> Result<Change>,
-    ) -> Result<Vec<Finding>> {
+    ) -> Result<Changed> {
         self.fs = self.lease.write_to_memory();
         let in_memory = self.session.with_fs(Arc::clone(&self.fs));
         let dry_run = std::mem::replace(&mut self.dry_run, false);
         let change = write(&in_memory, self);
         self.dry_run = dry_run;
-        Ok(self.execute(&change?, allowed)?.0.foreseen)
+        Ok(self.execute(&change?, allowed)?.0)
     }
 
     /// As [`InPlace::execute`]. Adds to `answer` what has happened, and how the node is now.
@@ -359,12 +359,16 @@ impl InPlace<'_> {
         session.warn_of_links(&changed.behind_links, answer);
         answer.is_plan = self.dry_run;
         grants::report(&changed.missing_grants, answer);
-        answer.next.steps(changed.conditions.iter().map(Step::say));
+        let mut steps = Vec::from_iter(changed.conditions.iter().map(Step::say));
+        if changed.effect == Effect::Planned {
+            // The conditions of a conversion are about the start that follows it. Those of other changes
+            // also decide whether to make the change.
+            let position = if self.origin.command == "migrate" { 0 } else { steps.len() };
+            steps.insert(position, session.context(path).step_after_plan());
+        }
+        answer.next.steps(steps);
         match changed.effect {
-            Effect::Planned => {
-                self.report_foreseen(&changed.foreseen, answer);
-                answer.next.steps([session.context(path).step_after_plan()]);
-            }
+            Effect::Planned => self.report_foreseen(&changed.foreseen, answer),
             Effect::Applied => {
                 answer.undo = Some(Step::run(session.context(path).on_path("revert")));
                 self.verify(path, new_log, answer);

@@ -265,3 +265,32 @@ fn verify_says_that_the_format_may_be_unknown_before_it_speaks_of_a_lost_log() {
     let unknown = printed.find("a format that raftlog does not read").unwrap();
     assert!(unknown < printed.find("has lost its log").unwrap(), "{printed}");
 }
+
+#[test]
+fn one_unread_file_replaces_a_placeholder_only_with_consent_and_retires_the_fastlog() {
+    for (target, code) in [("d", 0), ("d/", 0)] {
+        let case = Case::beside("unused-logs");
+        case.run(0, "mv 02-json d && raftlog migrate d --in-place && cp -a d before");
+        case.raftlog(0, "backup teak-steady/raft.redb f.tar");
+        let restore = format!("restore f.tar {target} --in-place");
+        case.says(&restore, 12, &["--allow-loss entries,vote"]);
+        case.run(0, "diff -r before d");
+
+        case.raftlog(code, &format!("{restore} --allow-loss entries,vote"));
+        case.run(0, "cmp teak-steady/raft.redb d/raft.redb && cmp before/config.yml d/config.yml");
+        assert!(!case.path("d/raft.redb.fastlog").exists());
+        case.raftlog(0, "revert d --allow-loss entries,vote");
+        case.run(0, "diff -r -x .raftlog before d");
+    }
+}
+
+#[test]
+fn one_unread_file_beside_the_log_needs_consent_and_leaves_the_log() {
+    let case = Case::beside("unused-logs");
+    case.run(0, "mv 02-json d && raftlog migrate d --in-place");
+    case.run(0, "cp teak-steady/raft.redb other.redb && raftlog backup other.redb f.tar");
+    case.run(0, "echo newer > d/other.redb");
+    case.raftlog(12, "restore f.tar d --in-place");
+    case.raftlog(0, "restore f.tar d --in-place --allow-loss entries,vote");
+    case.run(0, "cmp other.redb d/other.redb && test -d d/raft.redb.fastlog");
+}

@@ -246,3 +246,95 @@ fn a_port_of_raft_boltdb_is_rolled_back_as_its_plan_says() {
         case.says("inspect n --state", 0, &["node2"]);
     }
 }
+
+const REWIND: &str = "rewind n --skip 16 --in-place --allow-loss entries";
+
+/// The Nomad server `n` after `preparation`. Its entry 16 causes a warning.
+fn nomad_after(preparation: &str) -> Case {
+    let case = Case::of("nomad-entry-panics");
+    case.run(0, &format!("mv nomad n && {preparation}"));
+    case
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_dry_run_of_a_rewind_has_the_exit_code_of_the_gate() {
+    let shared_disk = "mkdir disk && mv n/server/raft disk && ln -s ../../disk/raft n/server/raft \
+        && echo other > disk/raft/other.txt";
+    for (preparation, code) in [("true", 0), ("touch n/server/raft.partial", 3), (shared_disk, 12)]
+    {
+        assert_foretold(&nomad_after(preparation), code, REWIND);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_dry_run_of_a_repair_has_the_exit_code_of_the_gate() {
+    for (preparation, code) in
+        [("true", 3), ("echo x > n/server/raft/peers.json", 1), ("echo x > n/server/node-id", 12)]
+    {
+        let case = nomad_after(preparation);
+        for magic_of_meta_page in [16, 4096 + 16] {
+            case.zero("n/server/raft/raft.db", magic_of_meta_page, 2);
+        }
+        assert_foretold(&case, code, "repair n --in-place --allow-loss entries,vote");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_dry_run_says_if_it_has_checked_only_the_plan() {
+    const ONLY_PLAN: &str = "only the plan";
+    let case = nomad_after("true");
+    for command in [REWIND, "compact n --in-place", "migrate n --to raft-wal --in-place"] {
+        let output = case.attempt(&format!("raftlog {command} --dry-run"));
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert!(printed.contains("to change") && !printed.contains(ONLY_PLAN), "{printed}");
+    }
+    case.run(0, "truncate -s 70M n/server/raft/raft.db");
+    case.says(&format!("{REWIND} --dry-run"), 0, &[ONLY_PLAN]);
+}
+
+#[test]
+fn a_conversion_names_the_placeholder_and_the_build_to_start() {
+    let case = Case::beside("unused-logs");
+    case.run(0, "mv 02-json n");
+    let plan = case.json("migrate n --in-place --dry-run");
+    assert!(plan["next"][0]["command"].as_str().unwrap().contains("migrate n"), "{plan}");
+    assert!(plan["next"][1]["say"].as_str().unwrap().starts_with("start the FastLog"), "{plan}");
+
+    let wanted = ["raft.redb is now a placeholder", "must stay", "corrupted"];
+    let printed = case.says("migrate n --in-place", 0, &wanted);
+    assert!(!printed.contains("empty log"), "{printed}");
+    case.run(0, "cp -a n bare && rm bare/raft.redb");
+    case.says("verify bare", 0, &["the placeholder is missing"]);
+    case.says(ROLLBACK, 0, &["start the redb build of your application, not the FastLog build"]);
+}
+
+#[test]
+fn the_loss_of_a_marker_is_no_consent_to_lose_entries_of_the_whole_node() {
+    use raftlog::migrate::{GroupPlan, Loss, LossName, Plan};
+
+    let empty_group = GroupPlan {
+        group: GroupId::Unnamed,
+        first_index: None,
+        last_index: None,
+        entries: 0,
+        payload_bytes: 0,
+        state_keys: 1,
+    };
+    let marker =
+        Loss { name: LossName::SnapshotMarker, count: 1, accepted: true, meaning: String::new() };
+    let plan = Plan {
+        from: "fastlog".to_owned(),
+        to: "redb".to_owned(),
+        target: "raft.redb".to_owned(),
+        groups: vec![empty_group],
+        losses: vec![marker],
+        accepted: Vec::new(),
+        notes: Vec::new(),
+        space_needed_bytes: 0,
+        space_free_bytes: None,
+    };
+    assert!(!plan.losses_of_node().entries);
+}

@@ -68,6 +68,7 @@ fn a_backup_has_both_copies_and_a_rollback_waits_for_the_start() {
     case.run(0, "cmp n2/state.redb.importing restored/state.redb.importing");
     assert_asks_for_start(&case.run_json(3, "raftlog verify restored"));
     case.prints(12, "raftlog migrate n2 --to redb --in-place", "start the application");
+    case.says("inspect n2", 3, &["refused for now: start the application once"]);
 }
 
 fn importing(dir: &Path) -> Builder<Store> {

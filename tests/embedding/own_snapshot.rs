@@ -157,17 +157,6 @@ fn a_snapshot_that_appears_at_the_last_moment_is_copied_or_stops_the_import() {
 }
 
 #[test]
-fn a_store_that_never_gives_a_snapshot_is_imported_and_exported() {
-    let case = Case::empty();
-    let store = OldStore::new(|_, _| false);
-    let log = store.import(&case.dir).unwrap();
-    assert_eq!((log.first_index(), log.last_index()), (Ok(11), Ok(15)));
-    log.save_snapshot(&snapshot_at(12)).unwrap();
-    log.close().unwrap();
-    builder(&case.dir).export_to(case.path("old"), |path| store.open(path)).unwrap();
-}
-
-#[test]
 fn a_store_that_forgets_the_term_before_its_log_keeps_its_snapshot() {
     let case = Case::empty();
     let store = OldStore { stored: snapshot_at(14), ..OldStore::new(|call, _| call > 0) };
@@ -187,4 +176,36 @@ fn an_export_notices_an_outdated_snapshot_that_only_a_member_gets() {
     log.close().unwrap();
     let exported = builder(&case.dir).export_to(case.path("old"), |path| store.open(path));
     assert!(matches!(exported, Err(Error::Import { .. })), "{exported:?}");
+}
+
+#[test]
+fn an_import_and_an_export_warn_only_of_an_unavailable_snapshot() {
+    // The warnings go to standard error, so a second process runs the import and the export.
+    const SNAPSHOT: &str = "RAFTLOG_TEST_SNAPSHOT";
+    if let Ok(snapshot) = std::env::var(SNAPSHOT) {
+        let is_ready: IsReady = if snapshot == "ready" { |_, _| true } else { |_, _| false };
+        return import_and_export(&OldStore::new(is_ready));
+    }
+    for (snapshot, is_warned) in [("unavailable", true), ("ready", false)] {
+        let mut program = std::process::Command::new(std::env::current_exe().unwrap());
+        program.args(["--exact", std::thread::current().name().unwrap()]).env(SNAPSHOT, snapshot);
+        let output = program.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let said = String::from_utf8(output.stderr).unwrap();
+        for warning in ["snapshot was temporarily unavailable", "snapshot was not compared"] {
+            assert_eq!(said.contains(warning), is_warned, "{snapshot}: {said}");
+        }
+    }
+}
+
+fn import_and_export(store: &OldStore) {
+    let case = Case::empty();
+    let log = store.import(&case.dir).unwrap();
+    assert_eq!((log.first_index(), log.last_index()), (Ok(11), Ok(15)));
+    // A store that answers must have the same snapshot as the FastLog.
+    if log.snapshot(0, 0).ok() != Some(snapshot_at(10)) {
+        log.save_snapshot(&snapshot_at(12)).unwrap();
+    }
+    log.close().unwrap();
+    builder(&case.dir).export_to(case.path("old"), |path| store.open(path)).unwrap();
 }

@@ -7,7 +7,7 @@ use crate::commands::migrate::copying::{Destination, copy, rehearse};
 use crate::commands::migrate::job::Job;
 use crate::commands::migrate::original::Original;
 use crate::commands::migrate::other_tables;
-use crate::in_place::{Conversion, Planned, conditions};
+use crate::in_place::{Conversion, IMPORT_INSTEAD, Planned, conditions};
 use crate::migrate::{Occupant, occupant};
 use crate::model::change::Losses;
 use crate::store::journal::resolved;
@@ -53,14 +53,14 @@ pub(super) fn in_place(
         .at_gate(Losses::NONE, |gate, lease, _| conversion.plan(&gate, lease, &original.opened))?;
     let copied = copy(job, &original, destination_of(&planned), answer)?;
     if job.is_strict && answer.exit == Exit::Warnings {
-        return Err(refuse_warnings(session, path, answer));
+        return Err(refuse_warnings(session, path, &planned, answer));
     }
-    if let Some(file) = &planned.left_in_place {
-        answer.next.steps([Step::say(format!(
+    let last_step = planned.left_in_place.as_ref().map(|file| {
+        Step::say(format!(
             "{} stays in place, because it may be another node's: if it is not, move it away",
             words::path(file)
-        ))]);
-    }
+        ))
+    });
     let change =
         conversion.change(planned, node.lease.node(), &original.opened.description, &copied);
     let change = change.map_err(|error| node.failure(error))?;
@@ -69,7 +69,7 @@ pub(super) fn in_place(
         let (mut changed, _) =
             node.execute(&change, allowed).inspect_err(|_| forget_copy(answer))?;
         conversion.request.dry_run = false;
-        let foreseen = node.rehearse(allowed, |in_memory, node| {
+        let rehearsed = node.rehearse(allowed, |in_memory, node| {
             let planned = node.at_gate(Losses::NONE, |gate, lease, _| {
                 conversion.plan(&gate, lease, &original.opened)
             })?;
@@ -78,16 +78,18 @@ pub(super) fn in_place(
             let change = conversion.change(planned, node.lease.node(), own, &copied);
             change.map_err(|error| node.failure(error))
         });
-        changed.foreseen = foreseen.inspect_err(|_| forget_copy(answer))?;
+        changed.add_rehearsal(rehearsed.inspect_err(|_| forget_copy(answer))?);
         node.report(changed, change.new_log_path(), answer);
+        answer.next.steps(last_step);
         return Ok(());
     }
     // The gate can reuse the opened source, unless `--alone` or `--from` has hidden some of its files.
     if !job.open_options.alone && job.open_options.format.is_none() {
         conversion.pass_on(original.opened, &mut node.lease);
     }
-    let carried_out = node.carry_out(&change, allowed, answer);
-    carried_out.inspect_err(|_| forget_copy(answer))
+    node.carry_out(&change, allowed, answer).inspect_err(|_| forget_copy(answer))?;
+    answer.next.steps(last_step);
+    Ok(())
 }
 
 fn destination_of(planned: &Planned) -> Destination<'_> {
@@ -99,15 +101,24 @@ fn destination_of(planned: &Planned) -> Destination<'_> {
 }
 
 /// The failure of `--strict`. The findings replace the report of the copy, which is not installed.
-fn refuse_warnings(session: &Session, path: &Path, answer: &mut Answer<Migrated>) -> Box<Failure> {
+fn refuse_warnings(
+    session: &Session,
+    path: &Path,
+    planned: &Planned,
+    answer: &mut Answer<Migrated>,
+) -> Box<Failure> {
     answer.text = findings::text(&answer.findings, session.out);
     answer.result = None;
     answer.next = Next::default();
     let message = format!("{}: the log has warnings; nothing was changed", words::path(path));
     let again = Step::both("to convert it nevertheless", session.context(path).without("--strict"));
-    let verify =
-        Step::both("to see what to do about them", session.context(path).on_path("verify"));
-    Failure::new(Kind::Damaged, message).hints([verify, again])
+    // That warning is about the conversion, so `verify` does not show it.
+    let first = if planned.is_refused_by_adapter {
+        Step::say(format!("do not convert this node: {IMPORT_INSTEAD}"))
+    } else {
+        Step::both("to see what to do about them", session.context(path).on_path("verify"))
+    };
+    Failure::new(Kind::Damaged, message).hints([first, again])
 }
 
 /// Replaces the hints for a refused `target`, if another name would give a log that nothing opens.

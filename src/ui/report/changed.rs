@@ -13,6 +13,9 @@ use crate::ui::report::{Paint, words};
 /// Stands above the details of a result that was not installed.
 pub const REFUSED_HEADING: &str = "the result would have been:\n";
 
+/// What a dry run has checked if it has not written the new files to memory.
+pub const ONLY_PLAN: &str = "only the plan; the real run also checks the new files, and may refuse";
+
 /// So many paths are named. The JSON has them all.
 const PATHS_SHOWN: usize = 4;
 
@@ -59,6 +62,9 @@ pub fn text(changed: &Changed, (node, home): (&Path, &Path), place: Place, paint
     }
     if !changed.loses.is_empty() {
         text += &detail("loses", &format!("{}, as allowed", changed.loses.join(" and ")));
+    }
+    if changed.is_only_plan {
+        text += &detail("checked", ONLY_PLAN);
     }
     let here = std::path::absolute(".").ok().filter(|it| it.parent().is_some()).unwrap_or_default();
     let from_here =

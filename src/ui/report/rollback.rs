@@ -5,7 +5,8 @@ use serde::Serialize;
 
 use crate::migrate::rollback_gaps;
 use crate::store::embedded::{RollbackGap, RollbackRoute};
-use crate::store::{Format, Input};
+use crate::store::open::interrupted_import::refuse_change;
+use crate::store::{Format, Input, StoreError};
 use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::ui::report::table::labelled;
 use crate::ui::report::{Paint, words};
@@ -56,7 +57,14 @@ impl Rollback {
         if opened.store.format() == Format::Redb && !with_redb {
             return None;
         }
-        Some(Rollback::new(&rollback_gaps(fs, opened)?))
+        let mut rollback = Rollback::new(&rollback_gaps(fs, opened)?);
+        // This obstacle ends with the next start, so it does not change the route.
+        if let Err(StoreError::Refused { what, way_out, .. }) = refuse_change(fs, opened) {
+            rollback.summary =
+                format!("refused for now: {way_out}. After that, {}", rollback.summary);
+            rollback.reasons.insert(0, format!("a rollback is refused, because {what}; {way_out}"));
+        }
+        Some(rollback)
     }
 
     /// The lines for `inspect`.

@@ -75,7 +75,11 @@ fn the_adapter_refuses_an_opaque_snapshot_and_rows_that_are_not_its_own() {
     own_rows.set("raft_state", "conf_state", b"\x08\x01");
     for tables in [own_rows, Tables::of("oak-installed"), Tables::of("cedar-compacted")] {
         let case = tables.node();
-        case.says("migrate n --in-place --other-tables-to n/state.redb", 3, &["`import_from`"]);
+        let conversion = "migrate n --in-place --other-tables-to n/state.redb";
+        let refusal = case.says(&format!("{conversion} --strict"), 1, &["hint: do not convert"]);
+        assert!(!refusal.contains("raftlog verify"), "{refusal}");
+        let printed = case.says(conversion, 3, &["next: the adapter for raft-rs will not start"]);
+        assert!(!printed.contains("start the FastLog build"), "{printed}");
         let error = adapter(&case).open().unwrap_err().to_string();
         assert!(error.contains("`import_from`"), "{error}");
         case.raftlog(0, "revert n");

@@ -231,8 +231,13 @@ impl Request {
                 let (mut changed, forgone) =
                     gate.execute(lease, origin, &change, assessor.observer)?;
                 if self.dry_run && lease.fits_in_memory(&self.bases) {
-                    changed.foreseen =
-                        self.rehearse(fix, lease, origin, path, assessor.observer)?;
+                    changed.add_rehearsal(self.rehearse(
+                        &gate,
+                        fix,
+                        lease,
+                        origin,
+                        assessor.observer,
+                    )?);
                 }
                 (changed, forgone)
             }
@@ -240,23 +245,22 @@ impl Request {
         Ok(Fixed { conditions: changed.conditions.clone(), changed: Some(changed), ..fixed })
     }
 
-    /// Writes the files of `fix` to memory, and takes them to the gate. Returns what the node would still have
-    /// afterwards.
+    /// Writes the files of `fix` to memory, and takes them to the `gate`.
     fn rehearse(
         &self,
+        gate: &gate::Gate<'_>,
         fix: &Fix,
         lease: &mut Lease<'_>,
         origin: &Origin,
-        path: &Path,
         observer: &mut dyn Observer,
-    ) -> Result<Vec<crate::model::Finding>, Error> {
-        let memory = lease.write_to_memory();
+    ) -> Result<crate::change::Changed, Error> {
         let real = Request { dry_run: false, ..self.clone() };
-        let mut assessor = Assessor::new(&real, &memory, lease.clock(), path, observer);
-        let mut change = assessor.write(&fix.means, lease, &mut Fixed::default())?;
-        change.losses = change.losses.and(fix.loss.consent);
-        let gate = gate::Gate { dry_run: true, ..assessor.gate() };
-        Ok(gate.execute(lease, origin, &change, assessor.observer)?.0.foreseen)
+        gate.rehearse(lease, origin, observer, |gate, lease, observer| {
+            let mut assessor = Assessor::new(&real, gate.fs, gate.clock, gate.path, observer);
+            let mut change = assessor.write(&fix.means, lease, &mut Fixed::default())?;
+            change.losses = change.losses.and(fix.loss.consent);
+            Ok(change)
+        })
     }
 }
 

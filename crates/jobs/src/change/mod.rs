@@ -105,6 +105,8 @@ pub struct Change {
     pub(crate) unread_directory: Option<PathBuf>,
     /// Whether that directory has files, which may be newer than the new ones.
     pub(crate) replaces_unread_data: bool,
+    /// The groups without entries whose marker the operator has given up. That consent covers no other group.
+    pub(crate) groups_that_lose_position: Vec<crate::model::GroupId>,
     /// Whether a restore replaces a file besides the log.
     pub(crate) replaces_other_file: bool,
     /// See [`Journal::redb_layout`](crate::store::journal::Journal::redb_layout).
@@ -269,6 +271,10 @@ pub struct Changed {
     #[serde(skip)]
     #[doc(hidden)]
     pub foreseen: Vec<crate::model::Finding>,
+    /// Whether a dry run has judged only the plan, and not the new files.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub is_only_plan: bool,
 }
 
 impl Changed {
@@ -287,7 +293,15 @@ impl Changed {
             is_revert: false,
             missing_grants: Vec::new(),
             foreseen: Vec::new(),
+            is_only_plan: false,
         }
+    }
+
+    /// Adds to the report of a plan what the gate has found out about the result in memory.
+    #[doc(hidden)]
+    pub fn add_rehearsal(&mut self, rehearsed: Changed) {
+        self.foreseen = rehearsed.foreseen;
+        self.is_only_plan = rehearsed.is_only_plan;
     }
 
     /// The report for a node that is already as the command would leave it.
@@ -323,6 +337,7 @@ impl Changed {
             is_revert: change.status == Status::Reverted || journal.command == REVERT,
             missing_grants: Vec::new(),
             foreseen: Vec::new(),
+            is_only_plan: false,
             conditions: if is_applied { journal.conditions.clone() } else { Vec::new() },
         }
     }

@@ -59,6 +59,15 @@ impl Forgone {
         losses
     }
 
+    /// Whether entries are lost, but only of these `groups`.
+    pub(super) fn has_only_entries_of(&self, groups: &[GroupId]) -> bool {
+        let is_listed = |name: Option<&str>| groups.iter().any(|group| group.name() == name);
+        !self.is_uncertain
+            && !self.state
+            && !self.entries.is_empty()
+            && self.entries.iter().all(|(name, _)| is_listed(name.as_deref()))
+    }
+
     /// For files that a job has derived from the node. The job accounts for what damage hides, so this
     /// checks only that nothing readable is gone.
     pub(super) fn by_extent(before: &NodeLogs, after: &Report) -> Forgone {
@@ -212,6 +221,10 @@ impl Gate<'_> {
             stranger: identity::difference(node, own, &after.node, &change.lineage),
             ..Forgone::default()
         };
+        // The log that remains says nothing about a single file that raftlog cannot read.
+        let is_one_file =
+            change.unread_directory.as_ref().is_some_and(|path| self.fs.list(path).is_err());
+        forgone.is_uncertain |= is_one_file && change.replaces_unread_data;
         // An application whose log has no term keeps its term and vote in another file.
         let has_vote_elsewhere = |log: &Log| {
             log.last.is_some()

@@ -5,7 +5,7 @@
 //! (`loss`, `identity`). `undo` applies the same comparison to the old files of earlier changes.
 //!
 //! A dry run passes the gate twice: with its plan, and then with a result that the real job has written to
-//! memory (`Lease::write_to_memory`), unless that result is too large.
+//! memory (`Gate::rehearse`), unless that result is too large.
 //!
 //! `change/preview.rs` provides the overlay that shows the result. A change states only where its
 //! files come from (`Lineage`), and whether the server must start afterwards (`Goal`). Only this
@@ -69,6 +69,8 @@ pub struct Judged {
     has_errors: bool,
     /// The warnings and errors of the node afterwards.
     foreseen: Vec<Finding>,
+    /// Whether the new files do not exist, so that they were not checked.
+    is_only_plan: bool,
     /// The logs that were compared with the result.
     logs_at_risk: Vec<PathBuf>,
 }
@@ -142,6 +144,23 @@ impl Gate<'_> {
         self.pass(lease, origin, judged, observer)
     }
 
+    /// Ends a dry run whose plan has passed. `write` does the work of the real job behind the gate that it is
+    /// given, whose file system keeps all writes in memory. Returns the report on that result.
+    pub(crate) fn rehearse<E: From<Error>>(
+        &self,
+        lease: &mut Lease<'_>,
+        origin: &Origin,
+        observer: &mut dyn Observer,
+        write: impl FnOnce(&Gate<'_>, &mut Lease<'_>, &mut dyn Observer) -> Result<Change, E>,
+    ) -> Result<Changed, E> {
+        let memory = lease.write_to_memory();
+        let real = Gate { fs: &memory, dry_run: false, ..*self };
+        let change = write(&real, lease, observer)?;
+        let (changed, _) =
+            Gate { dry_run: true, ..real }.execute(lease, origin, &change, observer)?;
+        Ok(changed)
+    }
+
     fn pass(
         &self,
         lease: &mut Lease<'_>,
@@ -149,15 +168,22 @@ impl Gate<'_> {
         mut judged: Judged,
         observer: &mut dyn Observer,
     ) -> Result<(Changed, Forgone), Error> {
-        if judged.change.losses.beyond(self.allowed) != Losses::NONE {
+        let mut allowed = self.allowed;
+        allowed.entries |=
+            judged.forgone.has_only_entries_of(&judged.change.groups_that_lose_position);
+        if judged.change.losses.beyond(allowed) != Losses::NONE {
             let planned = lease.node().name_linked_paths(Changed::planned(&judged.change));
             judged.forgone.behind_links = planned.behind_links;
             return Err(Error::Consent(Box::new(judged)));
         }
         let changed = if self.dry_run {
-            Changed { foreseen: judged.foreseen, ..Changed::planned(&judged.change) }
+            Changed {
+                foreseen: judged.foreseen,
+                is_only_plan: judged.is_only_plan,
+                ..Changed::planned(&judged.change)
+            }
         } else {
-            lease.execute(origin, &judged.change, self.allowed, observer)?
+            lease.execute(origin, &judged.change, allowed, observer)?
         };
         Ok((lease.node().name_linked_paths(changed), judged.forgone))
     }
@@ -198,10 +224,12 @@ impl Gate<'_> {
             is_cure: false,
             has_errors: false,
             foreseen: Vec::new(),
+            is_only_plan: true,
             logs_at_risk: Vec::new(),
         };
         if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
         {
+            judged.is_only_plan = false;
             let open = &ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
             let before =
                 Gate { open, ..*self }.logs_at_risk(node, checked, change, &preview, observer)?;

@@ -46,7 +46,7 @@ use crate::vfs::{Clock, Fs};
 #[doc(inline)]
 pub use crate::change::{Changed, Effect};
 #[doc(hidden)]
-pub use plan::{Planned, conditions};
+pub use plan::{IMPORT_INSTEAD, Planned, conditions};
 
 /// A conversion of the log of a node.
 #[derive(Clone, Debug)]
@@ -185,13 +185,12 @@ impl Conversion {
             return Ok(Converted { changed, outcome: Some(outcome) });
         }
         let (mut changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
-        let memory = lease.write_to_memory();
-        let gate = Gate { fs: &memory, ..gate };
         let mut real = conversion;
         real.request.dry_run = false;
-        let (_, change) =
-            real.write(&Gate { dry_run: false, ..gate }, &mut lease, &source, observer)?;
-        changed.foreseen = gate.execute(&mut lease, &origin, &change, observer)?.0.foreseen;
+        let rehearsed = gate.rehearse(&mut lease, &origin, observer, |gate, lease, observer| {
+            real.write(gate, lease, &source, observer).map(|(_, change)| change)
+        })?;
+        changed.add_rehearsal(rehearsed);
         Ok(Converted { changed, outcome: Some(outcome) })
     }
 

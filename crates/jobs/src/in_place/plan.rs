@@ -28,6 +28,9 @@ use crate::store::{
 };
 use crate::vfs::{FileKind, Fs, parent_of};
 
+/// What to do instead of a conversion on whose result the adapter will not start.
+pub const IMPORT_INSTEAD: &str = "let the new build import the redb log with `import_from`";
+
 /// A conversion in place whose files are yet to be written.
 #[derive(Debug)]
 pub struct Planned {
@@ -39,12 +42,36 @@ pub struct Planned {
     pub other_tables: Option<PathBuf>,
     /// A merged state machine that stays in place, because it may be another node's.
     pub left_in_place: Option<PathBuf>,
+    /// Whether the adapter for raft-rs will not start on the new log.
+    pub is_refused_by_adapter: bool,
+    /// Whether a placeholder gets the path of the source.
+    leaves_placeholder: bool,
     /// Whether the new log gets the path of the source.
     takes_old_path: bool,
     /// Whether the new log replaces a redb file that is not the source.
     replaces_file: bool,
     /// The files that leave the node together with the old log.
     retired: Vec<PathBuf>,
+}
+
+impl Planned {
+    /// What the operator must observe after the conversion of the log `own`.
+    fn conditions(&self, own: &Recognised, to: Format) -> Vec<String> {
+        if self.is_refused_by_adapter {
+            return vec![format!(
+                "the adapter for raft-rs will not start on this FastLog: revert the conversion, and \
+                 {IMPORT_INSTEAD}"
+            )];
+        }
+        if !self.leaves_placeholder {
+            return conditions(own, to);
+        }
+        let name = own.store.file_name().unwrap_or_default().to_string_lossy();
+        vec![format!(
+            "start the FastLog build of your application. {name} is now a placeholder, which must \
+             stay; the redb build will report it as corrupted"
+        )]
+    }
 }
 
 #[doc(hidden)]
@@ -93,11 +120,15 @@ impl Conversion {
         if !takes_old_path && !replaces_file {
             require_free(gate.fs, own, to, &place)?;
         }
+        let leaves_redb = own.format == Format::Redb && to == Format::FastLog;
         let mut planned = Planned {
             destined: Destined { log: place, state: self.other_tables_to.clone() },
             log: lease.scratch(gate.dry_run)?,
             other_tables: self.other_tables_to.clone(),
             left_in_place: None,
+            is_refused_by_adapter: leaves_redb
+                && migrate::is_refused_by_adapter(fs, source.store.as_ref()),
+            leaves_placeholder: leaves_redb && !takes_old_path && fs.list(&own.store).is_err(),
             takes_old_path,
             replaces_file,
             retired: Vec::new(),
@@ -152,6 +183,7 @@ impl Conversion {
         copied: &migrate::Plan,
     ) -> Result<Change, Error> {
         let to = self.request.to;
+        let conditions = planned.conditions(own, to);
         let place = planned.destined.log;
         let also = Vec::from_iter(planned.other_tables.zip(planned.destined.state));
         let mut change = if self.request.dry_run || planned.replaces_file {
@@ -172,7 +204,8 @@ impl Conversion {
             };
             installation.change(node, &self.open_options())?
         };
-        change.conditions = conditions(own, to);
+        change.conditions = conditions;
+        change.groups_that_lose_position = copied.groups_that_lose_position();
         change.losses = copied.losses_of_node();
         if own.format == to || !self.request.accept.is_empty() {
             change.goal = Goal::NoNewError;
@@ -286,6 +319,11 @@ pub fn conditions(own: &Recognised, to: Format) -> Vec<String> {
     }
     let server = own.ownership.as_ref().map(|ownership| ownership.server);
     let Some((server, store)) = server.and_then(|server| Some((server, server.store(to)?))) else {
+        if own.format == Format::FastLog && to == Format::Redb {
+            return vec![
+                "start the redb build of your application, not the FastLog build".to_owned(),
+            ];
+        }
         let engine = if to == Format::FastLog { "FastLog" } else { to.as_str() };
         return vec![format!(
             "start the {engine} build of your application: the old one may create an empty log"

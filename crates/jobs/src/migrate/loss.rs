@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::migrate::LossName;
+use crate::model::GroupId;
 use crate::model::change::Losses;
 
 /// Something that not every format can hold. Later releases know more.
@@ -100,14 +101,20 @@ impl super::Plan {
         self.space_needed_bytes <= crate::rehearsal::SOURCE_BYTES_MAX
     }
 
-    /// What a node gives up if the copy replaces its log.
+    /// The groups without entries, if the copy loses markers. Only its marker says how far such a log has come.
+    pub(crate) fn groups_that_lose_position(&self) -> Vec<GroupId> {
+        if !self.losses.iter().any(|loss| loss.name == LossName::SnapshotMarker) {
+            return Vec::new();
+        }
+        let empty = self.groups.iter().filter(|group| group.entries == 0);
+        empty.map(|group| group.group.clone()).collect()
+    }
+
+    /// What a node gives up in all its groups if the copy replaces its log.
     #[doc(hidden)]
     pub fn losses_of_node(&self) -> Losses {
         use LossName::*;
-        // Only its marker says how far an emptied log has come.
-        let has_empty_log = self.groups.iter().any(|group| group.entries == 0);
         let of_name = |name| match name {
-            SnapshotMarker if has_empty_log => Losses::ENTRIES,
             Payloads | OtherTables | StateMachine | StaleStateMachine => Losses::ENTRIES,
             Term => Losses::VOTE,
             _ => Losses::NONE,

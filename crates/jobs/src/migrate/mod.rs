@@ -120,6 +120,8 @@ pub use request::Request;
 pub(crate) use resolve::server_of;
 #[doc(hidden)]
 pub use rollback::rollback_gaps;
+
+pub(crate) use rollback::is_refused_by_adapter;
 #[doc(hidden)]
 pub use unconfirmed::Unconfirmed;
 

@@ -19,6 +19,7 @@ use crate::store::redb::described::LogLayout;
 use crate::store::{Format, StoreError};
 use crate::vfs::Fs;
 
+pub(crate) use forecast::is_refused_by_adapter;
 pub use forecast::rollback_gaps;
 pub(super) use forecast::warning_about_start;
 pub(super) use node::NodeRollback;

@@ -11,7 +11,7 @@ use crate::backup::files_only::{
 };
 use crate::backup::in_place::actions::Actions;
 use crate::backup::in_place::place::Place;
-use crate::backup::in_place::{Error, Replacement, Unpacked, later_files};
+use crate::backup::in_place::{Error, Replacement, Unpacked, absolute, later_files};
 use crate::backup::manifest::{NAMES_MAX, NotPacked};
 use crate::backup::{self, VerdictFinding, begins_as_backup, is_named_as_tar};
 use crate::change::{Goal, Node};
@@ -21,9 +21,10 @@ use crate::model::change::Action;
 use crate::node::is_about_rows;
 use crate::node::logs::NodeLogs;
 use crate::store::journal::resolved;
-use crate::store::node_files::is_reserved;
+use crate::store::node_files::{NodeFiles, Role, is_reserved};
+use crate::store::open::app_files::is_same_place;
 use crate::store::servers::owner_of_directory;
-use crate::store::{OpenOptions, Owner, StoreError};
+use crate::store::{Input, OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, FileKind, Fs};
 
 impl Unpacked<'_> {
@@ -111,7 +112,10 @@ impl Unpacked<'_> {
         } else {
             has_data(fs, &place.root)
         };
-        if replaces_data && !is_one_file {
+        if is_one_file {
+            let retired = files_of_successor(fs, node, own, &place.root);
+            actions.list.extend(retired.into_iter().map(Action::SetAside));
+        } else if replaces_data {
             for path in std::mem::take(&mut actions.unmatched) {
                 let must_stay = |path: &Path| is_excluded(path) || self.must_stay(fs, &place, path);
                 set_aside(fs, path, &must_stay, &mut actions.list);
@@ -215,6 +219,34 @@ impl Unpacked<'_> {
             }
         }
     }
+}
+
+/// The FastLog that has succeeded the log at `file`, and the files that fit only that FastLog. If they stayed,
+/// the node would have two logs, and no placeholder to keep the old build out.
+fn files_of_successor(fs: &dyn Fs, node: &Node, own: &NodeLogs, file: &Path) -> Vec<PathBuf> {
+    let is_file = |path: &Path| is_same_place(fs, path, file);
+    let has_placeholder =
+        |files: &NodeFiles| files.paths(|role| role == Role::Placeholder).any(is_file);
+    // The node knows its files even if its FastLog does not open.
+    let mut successors = Vec::from_iter(node.files().cloned().filter(has_placeholder));
+    for log in &own.read {
+        let files = NodeFiles::by_names(&log.opened.description);
+        let old_log = Input::from(&log.opened).app_files(fs).and_then(|found| found.old_log);
+        if has_placeholder(&files) || old_log.as_deref().is_some_and(is_file) {
+            successors.push(files);
+        }
+    }
+    let mut paths = BTreeSet::new();
+    for files in &successors {
+        for path in files.paths(|role| matches!(role, Role::Log | Role::State | Role::Base)) {
+            // A file on another disk may be in use by another copy of the node.
+            if fs.symlink_metadata(path).is_ok() && node.has_file(path) && !is_file(path) {
+                paths.insert(absolute(fs, path));
+            }
+        }
+    }
+    let is_topmost = |path: &&PathBuf| !path.ancestors().skip(1).any(|dir| paths.contains(dir));
+    paths.iter().filter(is_topmost).cloned().collect()
 }
 
 /// Moves `path` to the old files, except for what must stay in it.

@@ -37,6 +37,13 @@ pub(in crate::migrate) fn warning_about_start(gaps: &[RollbackGap]) -> Option<Fi
     Some(Finding::note(Rule::UNDECODABLE, gap.to_string()).as_severity(Severity::Warning))
 }
 
+/// Whether the conversion of the redb log `store` has the [`warning_about_start`].
+pub(crate) fn is_refused_by_adapter(fs: &dyn Fs, store: &dyn Store) -> bool {
+    // The copy reports a log that cannot be read.
+    before_conversion(fs, store, None)
+        .is_ok_and(|forecast| warning_about_start(&forecast.gaps()).is_some())
+}
+
 /// What the rollback of a FastLog will lack, or that of a redb log after its conversion. `None` if
 /// raftlog cannot tell, or if the log is not an application's.
 pub fn rollback_gaps(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
