@@ -1,6 +1,7 @@
 //! Tests of redb logs whose layout raftlog does not know by name.
 
 mod confirmed;
+mod covered_gaps;
 mod decoys;
 mod faults;
 mod field;

@@ -209,7 +209,12 @@ impl Group {
         }
     }
 
-    /// Refuses an application's log that lacks entries which only an undecodable snapshot record could
+    /// Whether the group has a hole and cannot be written.
+    pub(super) fn is_refused_with_hole(&self) -> bool {
+        self.last_hole.is_some() && self.unfit_reason.is_some()
+    }
+
+    /// Refuses an application's log that lacks entries which only a record of the application could
     /// cover. The application's own code must import such a log.
     ///
     /// `errors` are the codes of the source's errors. If one of them reports lost entries, the advice
@@ -242,8 +247,8 @@ impl Group {
         };
         if let Some(index) = missing {
             self.unfit_reason = Some(format!(
-                "the log lacks entry {index}, and raftlog cannot decode a snapshot record that covers \
-                 it: {USE_IMPORT_FROM}"
+                "the log lacks entry {index}, and only the application knows whether its snapshot \
+                 replaces that entry: {USE_IMPORT_FROM}"
             ));
         }
     }

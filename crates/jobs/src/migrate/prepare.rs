@@ -429,10 +429,12 @@ impl<'p> Planner<'p> {
         for (name, count) in groups.iter().flat_map(|group| &group.losses) {
             *losses.entry(*name).or_default() += count;
         }
+        // Only a snapshot makes the entries before a hole dispensable.
+        let refuses_hole = groups.iter().any(Group::is_refused_with_hole);
         let loss = |(name, count): (LossKind, u64)| Loss {
             name: name.into(),
             count,
-            accepted: is_accepted_loss(name, options),
+            accepted: is_accepted_loss(name, options) && !(refuses_hole && name == LossKind::HOLE),
             meaning: name.meaning().to_owned(),
         };
         let is_accepted = |code: &Code| ACCEPTABLE.contains(code) && options.accept.contains(code);

@@ -105,7 +105,7 @@ impl<'s> Boundaries<'s> {
     }
 
     /// Whether the rules of Raft already use the value of this record.
-    fn is_decoded(&self, record: &Boundary<'_>) -> bool {
+    fn is_used_by_rules(&self, record: &Boundary<'_>) -> bool {
         match record.topic {
             Topic::Purge => self.state.compacted.is_some(),
             Topic::Snapshot => GroupLayout::of(self.state).is_some_and(|layout| {
@@ -129,8 +129,16 @@ impl OwnRecords for Boundaries<'_> {
 
     fn explain(&self, last_missing: LogIndex) -> Option<Explanation> {
         let named = |record: &Boundary<'_>| format!("the record \"{}\"", record.key.escape_ascii());
-        let mut opaque = self.records.iter().filter(|record| !self.is_decoded(record));
-        if let Some(record) = opaque.find(|record| record.begins_after(last_missing)) {
+        let layout = RecordedLayout::of(self.state);
+        // Only in an opaque record may any number be the index.
+        let covers = |record: &&Boundary<'_>| {
+            let decoded = layout
+                .as_ref()
+                .and_then(|layout| layout.covers(self.state, record.key, last_missing));
+            decoded.unwrap_or_else(|| record.begins_after(last_missing))
+        };
+        let mut unused = self.records.iter().filter(|record| !self.is_used_by_rules(record));
+        if let Some(record) = unused.find(covers) {
             let reason = format!("{} seems to say that the log begins after them", named(record));
             return Some(Explanation { severity: Severity::Info, reason });
         }

@@ -9,6 +9,7 @@
 //! reads and updates the rest, and `log` puts both together.
 
 mod confirmed;
+mod coverage;
 mod field;
 mod file_section;
 mod find;
