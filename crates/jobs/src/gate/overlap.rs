@@ -6,6 +6,7 @@ use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
 use crate::node::Log;
 use crate::node::logs::ReadLog;
 use crate::store::StoreError;
+use crate::store::embedded::GroupLayout;
 use crate::store::redb::has_known_terms;
 
 /// How a log that leaves a node relates to the log that stays.
@@ -40,6 +41,9 @@ impl Overlap {
         let begins_with_cluster = log.first.is_some_and(|it| it.index.0 <= 1);
         let has_terms =
             [leaving, staying].iter().all(|log| has_known_terms(log.opened.store.as_ref()));
+        let own_layout = GroupLayout::of(&log.state);
+        let other_log = staying.node.logs.iter().find(|other| other.group == log.group);
+        let other_layout = other_log.and_then(|other| GroupLayout::of(&other.state));
         let mut overlap = Overlap::default();
         while others.peek().is_some()
             && let Some(entry) = own.next().transpose()?
@@ -52,7 +56,9 @@ impl Overlap {
                 same_index = Some(other?).filter(|it| it.index == entry.index);
             }
             let Some(other) = same_index else { continue };
-            let is_same_payload = has_same_contents(&entry, &other);
+            let is_same_payload = has_same_contents(&entry, &other)
+                || is_row_of(&entry, &other, other_layout.as_ref())
+                || is_row_of(&other, &entry, own_layout.as_ref());
             // An unknown term is somewhere in the payload, so another payload may have another term.
             let is_same_term = if has_terms { entry.term == other.term } else { is_same_payload };
             let is_equal = is_same_term && is_same_payload;
@@ -83,6 +89,13 @@ impl Overlap {
         let is_damage = self.has_last && !self.has_other_term && self.other_commands <= 1;
         if is_damage { None } else { self.replaced }
     }
+}
+
+/// Whether the payload of `whole` is the row of `decoded`, an entry of a group with this `layout`. A log
+/// that is read by a layout file has whole rows as payloads, whereas an adapter stores only the command.
+fn is_row_of(whole: &Entry, decoded: &Entry, layout: Option<&GroupLayout>) -> bool {
+    let row = layout.and_then(|layout| layout.row(decoded, None));
+    row.is_some_and(|row| *row == *whole.payload_bytes())
 }
 
 fn readable_entries(
