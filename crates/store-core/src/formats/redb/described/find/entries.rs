@@ -481,8 +481,11 @@ fn behaves_as_term(candidate: &Candidate, rows: &Rows<'_>) -> bool {
     // Only the entries that create a cluster have the term 0.
     let has_term =
         |((index, _), term): (&Sampled, u64)| term < TERM_END && (term > 0 || index.0 <= 1);
-    let is_index =
-        rows.len() >= INDEX_ROWS_MIN && rows.all().map(|(index, _)| index.0).eq(candidate.all());
+    // New groups begin alike, so each may have a single entry whose term equals its index.
+    let has_sequence = rows.groups.iter().any(|group| group.len() > 1);
+    let is_index = has_sequence
+        && rows.len() >= INDEX_ROWS_MIN
+        && rows.all().map(|(index, _)| index.0).eq(candidate.all());
     let is_restless = rows.len() >= 16 && candidate.is_restless(rows);
     !is_index
         && !is_restless

@@ -115,8 +115,10 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
     {
         // One field for both numbers reads the right values, and no rollback writes such a record.
         reading.guessed_marks.push(format!(
-            "index and term of the purge mark in the {} are equal, so their order is unknown; \
-             change `purged` or `purged_term` to `{term}`",
+            "index and term of the purge mark in the {} are equal, so their order is unknown. \
+             Before you use this layout, set `purged_term` to `{term}` if the application stores the \
+             index at `{index}`, and otherwise set `purged` to `{term}`. After its next compaction, \
+             the node usually shows the order",
             best.words()
         ));
     }
