@@ -68,10 +68,8 @@ fn a_node_that_was_born_on_fastlog_goes_back_once_its_tables_are_named() {
 fn a_log_that_an_earlier_release_converted_opens_as_it_is_and_gets_no_second_group() {
     let dir = unpacked("3-json-migrated");
     let path = dir.path().join(LOG);
-    let groups = block_on(LogStore::<Types, Json>::builder(&path).open_groups()).unwrap();
-    assert!(matches!(block_on(groups.open("orders")), Err(Error::Groups { .. })));
-    assert!(matches!(block_on(groups.create("orders")), Err(Error::Groups { .. })));
-    drop(groups);
+    let groups = block_on(LogStore::<Types, Json>::builder(&path).open_groups());
+    assert!(matches!(groups, Err(Error::Groups { .. })));
     assert!(matches!(
         block_on(LogStore::<Types, Postcard>::open(&path)),
         Err(Error::OtherCodec { .. })

@@ -62,6 +62,6 @@ fn a_crash_of_an_earlier_release_is_remembered_over_a_start_that_is_refused() {
     copy_tree(&dir.join("log"), &path);
 
     assert!(block_on(LogStore::<Types, Json>::open(&path)).is_err());
-    drop(block_on(Store::builder(&path).open_groups()).unwrap());
+    assert!(block_on(Store::builder(&path).open_groups()).is_err());
     assert_eq!(vote_at(&path), Some(Vote::new(1, 1)));
 }

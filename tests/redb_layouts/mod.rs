@@ -6,6 +6,7 @@ mod decoys;
 mod faults;
 mod field;
 mod generator;
+mod groups;
 mod hints;
 mod layout_files;
 mod lifecycle;

@@ -261,9 +261,9 @@ impl<A: Adapter> Builder<A> {
     /// Opens a log that many Raft groups share.
     ///
     /// # Errors
-    /// As [`Builder::open`], but for any number of groups.
+    /// As [`Builder::open`], but for any number of groups. `Groups` if the only group has no name.
     pub fn open_groups(self) -> A::Outcome<Groups<A>> {
-        A::run(move || self.settings.open().map(Groups::new))
+        A::run(move || self.settings.open().and_then(Groups::new))
     }
 }
 

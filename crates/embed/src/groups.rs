@@ -8,6 +8,7 @@ use crate::log::Log;
 use crate::{Adapter, Error};
 use raftlog_fastlog::Counters;
 use raftlog_model::GroupId;
+use raftlog_store_core::formats::embedded::RedbPlace;
 
 /// The Raft groups of one log. Their writes share a sync. A group is only created by
 /// [`Groups::create`], so a wrong name never gives a node an empty log beside its real one.
@@ -29,9 +30,22 @@ impl<A> Clone for Groups<A> {
 }
 
 impl<A: Adapter> Groups<A> {
-    pub(crate) fn new(log: Arc<Log>) -> Groups<A> {
+    /// Refuses a log whose only group has no name, because the program would take it for a new node.
+    pub(crate) fn new(log: Arc<Log>) -> Result<Groups<A>, Error> {
+        if let [(GroupId::Unnamed, number)] = log.engine().groups().as_slice() {
+            let state = log.engine().state(*number);
+            let how = match state.as_ref().and_then(RedbPlace::numbered_log) {
+                Some((_, pattern)) => format!("with --redb-group-pattern '{pattern}'"),
+                None => "with a pattern or a layout that names the group".to_owned(),
+            };
+            let advice = format!(
+                "If the application has a single group, use `open` instead of `open_groups`. If this \
+                 node has one of many groups, undo the conversion and repeat it {how}"
+            );
+            return Err(log.groups_error("groups with names", &advice));
+        }
         log.mark_as_shared();
-        Groups { log, adapter: PhantomData }
+        Ok(Groups { log, adapter: PhantomData })
     }
 
     /// The names of the groups, sorted.

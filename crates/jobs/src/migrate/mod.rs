@@ -76,6 +76,7 @@ mod rollback;
 mod source_files;
 mod state_machine;
 mod unconfirmed;
+mod unnamed_group;
 mod unread;
 
 #[doc(hidden)]

@@ -11,7 +11,7 @@ use crate::migrate::resolve::{Resolved, resolve, resolve_options};
 use crate::migrate::rollback::{self, NodeRollback};
 use crate::migrate::{
     Destined, Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task,
-    Unconfirmed, outcome_of,
+    Unconfirmed, outcome_of, unnamed_group,
 };
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Rule, Severity, TimeForm};
@@ -339,6 +339,8 @@ impl Request {
         advise(opened, &mut elsewhere);
         let elsewhere = elsewhere.worded(self.wording);
         let notes = self.note_about_format(opened).into_iter().chain(opened.store.encoding_doubt());
+        let about_group = unnamed_group::note(opened.store).filter(|_| self.to == Format::FastLog);
+        let notes = notes.chain(about_group);
         notes.chain(elsewhere.iter().map(|finding| finding.facts.to_string())).collect()
     }
 

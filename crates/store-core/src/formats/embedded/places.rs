@@ -50,6 +50,25 @@ impl RedbPlace {
         }
     }
 
+    /// The table of the entries and its pattern, such as `log_7` and `log_{}`, if the table was read as
+    /// the only log although a part of its name is a number, which may be a group.
+    pub fn numbered_log(state: &LogState) -> Option<(String, String)> {
+        const SEPARATORS: [char; 5] = ['-', '.', '/', '_', ':'];
+        let is_log = |place: &RedbPlace| place.key.is_none() && place.role != RedbPlace::RECORDS;
+        let table = RedbPlace::all_of(state).into_iter().find(is_log)?.table;
+        let mut start = 0;
+        let mut pattern = None;
+        for part in table.split(SEPARATORS) {
+            let end = start + part.len();
+            if !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()) {
+                pattern = Some(format!("{}{{}}{}", table.get(..start)?, table.get(end..)?));
+            }
+            start = end + 1;
+        }
+        let pattern = pattern.filter(|_| !table.contains("{}"))?;
+        Some((table, pattern))
+    }
+
     /// The places that a group in FastLog had at its conversion, which is now to be `written`.
     pub fn seen(state: &LogState, written: &[RedbPlace]) -> Vec<RedbPlace> {
         let RedbNote { seen, left_with, .. } = RedbNote::read(&state.note);

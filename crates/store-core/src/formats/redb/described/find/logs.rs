@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use super::gather::Small;
-use crate::api::StoreError;
+use crate::api::{Names, StoreError};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::field::Number;
 use crate::formats::redb::described::key::{GROUP, literal, literal_members};
@@ -300,4 +300,18 @@ pub fn add_tables_of_groups(candidates: &mut Vec<Candidate>) {
     });
     let grouped: Vec<Candidate> = grouped.collect();
     candidates.splice(..0, grouped);
+}
+
+/// Gives the `candidates` the pattern in `names` if they are all in one table. A single table does not
+/// show that a part of its name is a group.
+pub fn name_only_group(candidates: &mut [Candidate], names: &Names) {
+    let Some((before, after)) = &names.around else { return };
+    let Some(table) = candidates.first().map(|first| first.table.clone()) else { return };
+    let is_named = names.group(&table).is_some_and(|group| group.name().is_some());
+    if !is_named || candidates.iter().any(|other| other.table != table || other.has_groups()) {
+        return;
+    }
+    for candidate in candidates {
+        candidate.table = format!("{before}{GROUP}{after}");
+    }
 }

@@ -26,7 +26,9 @@ use crate::formats::redb::described::find::entries::{Located, Numbers, Rows};
 use crate::formats::redb::described::find::gather::{
     SMALL_TABLE_ROWS, Small, empty_purge_tables, gather,
 };
-use crate::formats::redb::described::find::logs::{Candidate, add_tables_of_groups, candidates_in};
+use crate::formats::redb::described::find::logs::{
+    Candidate, add_tables_of_groups, candidates_in, name_only_group,
+};
 use crate::formats::redb::described::find::parts::named_leaves;
 use crate::formats::redb::described::find::vote::{Context, Votes};
 use crate::formats::redb::described::fit::Ends;
@@ -243,6 +245,9 @@ fn candidates(
         found.extend(candidates_in(pages, table, with_vote.contains(&&*table.name), &buffer)?);
     }
     add_tables_of_groups(&mut found);
+    if let Some(names) = &hint.logs {
+        name_only_group(&mut found, names);
+    }
     // An empty table does not show that its keys begin with a group, but a vote for each group does.
     if rows.iter().any(Small::is_one_of_many_votes) {
         for candidate in &mut found {
