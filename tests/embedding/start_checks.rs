@@ -3,6 +3,8 @@
 use std::fs;
 use std::io::Cursor;
 
+use openraft::Vote;
+use openraft::storage::RaftLogStorage;
 use raft::storage::MemStorage;
 use raftlog_openraft::{Builder, Error, Json, LogStore};
 use raftlog_raft_rs::Switch;
@@ -47,6 +49,18 @@ fn a_conversion_is_refused_once_its_redb_log_has_gone_on() {
     lead(&mut block_on(builder(&case, "source").open()).unwrap(), 1, 10);
     case.run(0, "raftlog migrate source later.redb --to redb && cp later.redb node/log.redb");
     assert_refused(builder(&case, "node/log"), "has entries that it lacks. Verify their directory");
+}
+
+#[test]
+fn a_conversion_is_refused_once_its_redb_log_has_voted() {
+    let case = on_redb();
+    case.out("migrate node/log.redb node/log --to fastlog");
+    drop(block_on(builder(&case, "node/log").open()).unwrap());
+    let mut source = block_on(builder(&case, "source").open()).unwrap();
+    block_on(source.save_vote(&Vote::new(9, 2))).unwrap();
+    drop(source);
+    case.run(0, "raftlog migrate source later.redb --to redb && cp later.redb node/log.redb");
+    assert_refused(builder(&case, "node/log"), "has a term or a vote that it lacks");
 }
 
 #[test]

@@ -238,6 +238,34 @@ fn a_state_machine_may_write_to_the_old_file_at_any_time() {
 }
 
 #[test]
+fn an_application_may_keep_its_term_and_vote_in_the_old_file() {
+    let case = node();
+    case.out(TRIAL);
+    let (log, group) = start(&case, None).unwrap();
+    own_store::replace(&log, group, 101, &[(Term(5), row(101, 5, "new"))]).unwrap();
+    drop(log);
+    set_old(&case, "current_term", 6);
+    set_old(&case, "voted_for", 2);
+    drop(start(&case, None).unwrap());
+}
+
+#[test]
+fn two_votes_in_one_term_are_a_divergence() {
+    let case = node();
+    case.out(TRIAL);
+    run_new(&case, 101..=110, 6);
+    // The entries are the first of those that the FastLog has, so only the vote is at stake.
+    write_old(&case, |transaction| {
+        let mut log = transaction.open_table(LOG).unwrap();
+        log.insert(101, row(101, 6, "new").as_slice()).unwrap();
+    });
+    set_old(&case, "current_term", 6);
+    case.out("verify d --before-start");
+    set_old(&case, "voted_for", 2);
+    assert_diverged(&case);
+}
+
+#[test]
 fn logs_with_other_keys_are_compared_too() {
     const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("raft_log");
     let keys: [fn(u64) -> Vec<u8>; 4] = [

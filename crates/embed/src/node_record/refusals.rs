@@ -12,7 +12,7 @@ use raftlog_fastlog::FastLog;
 use raftlog_model::{Entry, GroupId, IndexRange, LogIndex};
 use raftlog_store_core::api::{LogSource, RedbSchema};
 use raftlog_store_core::app_files::{
-    AppFiles, StateStore, continues_state, has_moved_on, purged_up_to,
+    AppFiles, StateStore, continues_state, has_later_vote, has_moved_on, purged_up_to,
 };
 use raftlog_store_core::formats::embedded::{StoreKind, last_index};
 use raftlog_store_core::formats::redb::RedbStore;
@@ -60,8 +60,10 @@ fn refuse_outdated_log(
     }
     let Ok(old) = RedbStore::open(fs, old_log, &RedbSchema::default(), None) else { return Ok(()) };
     let is_converted = files.record.as_ref().is_some_and(|record| record.is_converted);
+    let mut lacks_vote = false;
     for (id, number, state) in groups_of(engine) {
         let Ok(old_state) = old.state(&id) else { continue };
+        lacks_vote |= is_converted && has_later_vote(&old_state, &state);
         let is_unchanged_since_conversion = has_moved_on(&old_state, &state) == Some(false);
         if is_unchanged_since_conversion {
             continue;
@@ -80,16 +82,23 @@ fn refuse_outdated_log(
         // may have run beside an abandoned log for a long time.
         let has_diverged = is_converted && !has_old_end;
         if is_behind || has_diverged {
-            let what = format!(
-                "expected the node's current log, but {} has entries that it lacks. Verify their \
-                 directory with the raftlog tool to see whether this FastLog also has writes of \
-                 its own, before you move either log away",
-                old_log.display()
-            );
-            return Err(Error::refused(&settings.path, what));
+            return Err(outdated(settings, old_log, "entries"));
         }
     }
+    if lacks_vote {
+        return Err(outdated(settings, old_log, "a term or a vote"));
+    }
     Ok(())
+}
+
+fn outdated(settings: &Settings, old_log: &Path, missing: &str) -> Error {
+    let what = format!(
+        "expected the node's current log, but {} has {missing} that it lacks. Verify their \
+         directory with the raftlog tool to see whether this FastLog also has writes of its own, \
+         before you move either log away",
+        old_log.display()
+    );
+    Error::refused(&settings.path, what)
 }
 
 /// The entry at `index`, if the redb log has it and it is readable.

@@ -96,6 +96,10 @@ impl Converted<'_> {
         self.state.bounds.map(IndexRange::last).max(compacted).unwrap_or_default().0
     }
 
+    fn has_appended(&self) -> bool {
+        self.noted_number("source_end").is_some_and(|end| end != self.last_index())
+    }
+
     /// The name of the table in a `place` or a record of the note.
     fn table_of(&self, place: &str) -> Option<String> {
         Some(json::find(place, "table")?.replace("{group}", self.name).replace("{}", self.name))
@@ -229,6 +233,7 @@ impl Converted<'_> {
         let term = self.state.hard.term.map(|term| term.0);
         let converted_values = self.noted_list("leftovers.values");
         is_vote
+            && !self.has_appended()
             && term == self.noted_number("left_terms.1")
             && !converted_values.is_empty()
             && !converted_values.contains(&crc32(row).to_string().as_str())
@@ -238,6 +243,11 @@ impl Converted<'_> {
     fn is_later_term(&self, field: &str, row: &[u8], own_row: Option<&[u8]>) -> bool {
         let in_record = own_row.and_then(|own_row| read_field(field, own_row));
         let own_term = self.state.hard.term.map(|term| term.0).max(in_record);
+        // A program may move only its entries to FastLog, and go on voting in the redb file.
+        let has_voted_here = own_term > self.noted_number("left_terms.1");
+        if self.has_appended() && !has_voted_here {
+            return false;
+        }
         read_field(field, row) > Some(own_term.unwrap_or(0))
     }
 }

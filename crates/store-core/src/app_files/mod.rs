@@ -31,7 +31,7 @@ pub use state::{
     kind_of_store, purged_up_to, states_of, why_outdated,
 };
 pub use succession::{
-    Succession, continues_history, has_lost_records, has_moved_on, has_own_writes,
+    Succession, continues_history, has_later_vote, has_lost_records, has_moved_on, has_own_writes,
     has_same_last_entries, is_ahead, is_earlier_copy, is_source_of,
 };
 

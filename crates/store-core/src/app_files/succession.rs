@@ -177,22 +177,24 @@ fn may_have_installed_snapshot(old: Side<'_>, copy: Side<'_>) -> bool {
         && !has_lost_records(old.state, copy.state)
 }
 
-/// Whether a group in FastLog ends as it was converted, and no placeholder has replaced its old log.
+/// Whether a group in FastLog still ends where it ended when it was converted.
+fn is_unused(state: &LogState) -> bool {
+    has_moved_on(state, state) == Some(false)
+}
+
+/// Whether a group in FastLog is unused, and no placeholder has replaced its old log.
 fn is_unused_trial(state: &LogState) -> bool {
     let record = RedbNote::read(&state.note).node;
-    has_moved_on(state, state) == Some(false)
-        && record.is_some_and(|record| !record.has_placeholder)
+    is_unused(state) && record.is_some_and(|record| !record.has_placeholder)
 }
 
 /// Whether the `old` log has got an entry or a vote since the conversion that its `copy` lacks.
 fn has_written_since(old: Side<'_>, copy: Side<'_>) -> bool {
-    if has_later_term(old.state, copy.state) {
+    if has_later_vote(old.state, copy.state) {
         return true;
     }
     match has_moved_on(old.state, copy.state) {
-        Some(false) => {
-            current_candidate(&copy.state.hard).is_none() && has_other_vote(old.state, copy.state)
-        }
+        Some(false) => false,
         Some(true) => old.has_own_writes(copy) || has_other_vote(old.state, copy.state),
         None => last_index(old.state) > last_index(copy.state),
     }
@@ -212,12 +214,18 @@ fn is_needed_beside(copy: Side<'_>, old: Side<'_>) -> bool {
     {
         return true;
     }
-    let is_unused = has_moved_on(copy.state, copy.state) == Some(false)
-        && !has_later_term(copy.state, old.state);
+    let is_unchanged = is_unused(copy.state) && !has_later_term(copy.state, old.state);
     // The old log gets shorter if a later leader replaces its last entries, or a snapshot all of them.
     let is_superseded = old.last_term().zip(copy.last_term()).is_some_and(|(old, own)| old > own)
         || old.state.hard.commit >= last_index(copy.state);
-    !(is_unused && is_superseded) && copy.has_own_writes(old)
+    !(is_unchanged && is_superseded) && copy.has_own_writes(old)
+}
+
+/// Whether a group with this `state` is in a later term than its `copy`, or has since voted in the same
+/// term. A node that starts on that copy could vote twice.
+pub fn has_later_vote(state: &LogState, copy: &LogState) -> bool {
+    let has_copy_voted = current_candidate(&copy.hard).is_some();
+    has_later_term(state, copy) || (!has_copy_voted && has_other_vote(state, copy))
 }
 
 fn has_other_vote(state: &LogState, other: &LogState) -> bool {
