@@ -268,7 +268,7 @@ fn verify_says_that_the_format_may_be_unknown_before_it_speaks_of_a_lost_log() {
 
 #[test]
 fn one_unread_file_replaces_a_placeholder_only_with_consent_and_retires_the_fastlog() {
-    for (target, code) in [("d", 0), ("d/", 0)] {
+    for (target, code) in [("d", 0), ("d/raft.redb", 3)] {
         let case = Case::beside("unused-logs");
         case.run(0, "mv 02-json d && raftlog migrate d --in-place && cp -a d before");
         case.raftlog(0, "backup teak-steady/raft.redb f.tar");

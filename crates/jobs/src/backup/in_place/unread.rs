@@ -24,7 +24,8 @@ use crate::store::journal::resolved;
 use crate::store::node_files::{NodeFiles, Role, is_reserved};
 use crate::store::open::app_files::is_same_place;
 use crate::store::servers::owner_of_directory;
-use crate::store::{Input, OpenOptions, Owner, StoreError};
+use crate::store::target::placeholder::Placeholder;
+use crate::store::{Input, Level, OpenOptions, Owner, StoreError};
 use crate::vfs::{Clock, FileKind, Fs};
 
 impl Unpacked<'_> {
@@ -77,7 +78,8 @@ impl Unpacked<'_> {
         own: &NodeLogs,
         observer: &mut dyn Observer,
     ) -> Result<Replacement, Error> {
-        let fs = fs.as_ref();
+        let shared = fs;
+        let fs = shared.as_ref();
         let is_one_file = self.fs.list(self.path).is_err();
         let place = if is_one_file {
             Place::of_file(fs, &self.path_of_file(fs, named)?, self.path)
@@ -113,7 +115,21 @@ impl Unpacked<'_> {
             has_data(fs, &place.root)
         };
         if is_one_file {
-            let retired = files_of_successor(fs, node, own, &place.root);
+            // A node that is named by its placeholder has no log, but its directory shows the FastLog.
+            let mut in_directory = None;
+            if own.read.is_empty() && Placeholder::at(fs, &place.root).is_some() {
+                let options = OpenOptions::default();
+                in_directory = Some(NodeLogs::read(
+                    shared,
+                    clock,
+                    &place.top,
+                    &options,
+                    Level::Quick,
+                    observer,
+                )?);
+            }
+            let logs = in_directory.as_ref().unwrap_or(own);
+            let retired = files_of_successor(fs, node, logs, &place.root);
             actions.list.extend(retired.into_iter().map(Action::SetAside));
         } else if replaces_data {
             for path in std::mem::take(&mut actions.unmatched) {
@@ -227,7 +243,6 @@ fn files_of_successor(fs: &dyn Fs, node: &Node, own: &NodeLogs, file: &Path) -> 
     let is_file = |path: &Path| is_same_place(fs, path, file);
     let has_placeholder =
         |files: &NodeFiles| files.paths(|role| role == Role::Placeholder).any(is_file);
-    // The node knows its files even if its FastLog does not open.
     let mut successors = Vec::from_iter(node.files().cloned().filter(has_placeholder));
     for log in &own.read {
         let files = NodeFiles::by_names(&log.opened.description);
