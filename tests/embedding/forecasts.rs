@@ -160,6 +160,36 @@ fn a_counter_that_the_application_has_written_on_fastlog_is_no_leftover() {
     assert_foretold(&case, 0, ROLLBACK);
 }
 
+/// A converted node whose record `boots` had the `old` value in redb, and has the `new` one now.
+fn after_rewrite(old: &[u8], new: &[u8]) -> Case {
+    let rows = Vec::from_iter((1..=LAST).map(|index| (index, row(index, 3))));
+    let vote = bincode::serialize(&(3_u64, Some(1_u64))).unwrap();
+    let case = with_redb(rows, vec![("hard_state", vote), ("boots", old.to_vec())]);
+    std::fs::write(case.path("layout"), with_purge_mark()).unwrap();
+    case.raftlog(0, "migrate n --to fastlog --in-place --redb-layout layout");
+    run(&case, None, |batch, group| {
+        append(batch, group);
+        batch.set_stable(group, b"conf/boots", &StableValue::bytes(new)).unwrap();
+    });
+    case
+}
+
+#[test]
+fn a_rewritten_record_that_carries_the_old_last_index_stops_the_rollback() {
+    let json = [1, 2].map(|boots| format!(r#"{{"count":{boots},"upto":{LAST}}}"#).into_bytes());
+    let varints = [1, 2].map(|boots| vec![boots, u8::try_from(LAST).unwrap()]);
+    for [old, new] in [json, varints] {
+        after_rewrite(&old, &new).says(ROLLBACK, 12, &["conf/boots"]);
+    }
+}
+
+#[test]
+fn a_counter_may_reach_or_leave_the_old_last_index() {
+    for (old, new) in [(7_u64, LAST), (LAST, LAST + 1), (LAST, LAST + 256)] {
+        after_rewrite(&old.to_le_bytes(), &new.to_le_bytes()).raftlog(0, ROLLBACK);
+    }
+}
+
 #[test]
 fn an_unchanged_record_with_the_old_last_index_stops_the_rollback() {
     let case = converted(&with_purge_mark(), LAST);

@@ -280,7 +280,7 @@ impl Node {
 }
 
 /// The outcomes of the conversion and the rollback, and the violations.
-fn check(seed: u64) -> ([Outcome; 2], Vec<String>) {
+pub fn check(seed: u64) -> ([Outcome; 2], Vec<String>) {
     let rng = &mut Rng::with_seed(seed);
     let mut node = Node::draw(rng);
     node.check_readings();

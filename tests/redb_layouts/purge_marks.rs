@@ -3,14 +3,16 @@
 use std::fs;
 
 use fastrand::Rng;
+use raft::Storage;
+use raftlog_raft_rs::LogStore;
 use serde_json::{Value, json};
 
 use super::check_each;
 use super::generator::{Grouping, History, MarkEncoding, RaftRsStore};
-use super::lifecycle::{Application, Node, Outcome};
+use super::lifecycle::{Application, Node, Outcome, check};
 use super::tables::{Cell, Contents, Type};
 use crate::support::case::Case;
-use crate::support::problem_codes;
+use crate::support::{fixtures, problem_codes};
 
 const GROUPINGS: [Grouping; 3] =
     [Grouping::TablesPerGroup, Grouping::Tuples, Grouping::TablePerRecord];
@@ -240,4 +242,133 @@ fn a_hole_and_lost_entries_in_one_group_are_damage() {
             assert_eq!((exit_code, problem_codes(&report)), (1, vec![code]), "{grouping:?}");
         }
     }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_hole_is_damage_in_the_last_of_many_groups() {
+    for grouping in GROUPINGS {
+        for (lost, exit_code, codes) in [(0, 0, vec![]), (2, 1, vec!["R101"])] {
+            let after = |group| History::after(Some(group), (40, 6), 6);
+            let mut histories = Vec::from_iter((10..40).map(after));
+            histories.last_mut().unwrap().entries.drain(..lost);
+            let (code, report) =
+                node(grouping, MarkEncoding::Metadata, histories).report("verify n");
+            assert_eq!((code, problem_codes(&report)), (exit_code, codes), "{grouping:?}");
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_mark_whose_index_equals_its_term_is_rewritten_only_on_other_evidence() {
+    let cases = [
+        ("truncated_state", MarkEncoding::Entry, Outcome::Refused),
+        ("truncated_state", MarkEncoding::Metadata, Outcome::Refused),
+        ("truncated_state", MarkEncoding::MetadataWithMembers, Outcome::Right),
+    ];
+    for (mark_key, mark, outcome) in cases {
+        let store = RaftRsStore { mark_key, ..RaftRsStore::plain(Grouping::Tuples, mark) };
+        let [index_field, term_field] = store.mark_fields();
+        let mut node = Node::new(Application::RaftRs(store), vec![split_off(1), split_off(2)]);
+        node.check_readings();
+        assert!(node.convert() <= Outcome::RightWithoutMark);
+        assert!(node.run(&mut Rng::with_seed(1), 2));
+        assert_eq!(node.roll_back(""), outcome, "{mark_key} {mark:?}");
+        if outcome == Outcome::Refused {
+            let layout = fs::read_to_string(node.path("raft.layout")).unwrap();
+            let guess = "purged = \"protobuf 2\"\npurged_term = \"protobuf 2\"";
+            let fields = format!("purged = \"{index_field}\"\npurged_term = \"{term_field}\"");
+            fs::write(node.path("raft.layout"), layout.replace(guess, &fields)).unwrap();
+            assert_eq!(node.roll_back("--redb-layout raft.layout"), Outcome::Right, "{mark:?}");
+        }
+        assert_eq!(node.violations, [""; 0]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn an_empty_log_does_not_make_a_counter_its_purge_mark() {
+    for key in ["compaction_count", "prune_cycles"] {
+        let plain = RaftRsStore::plain(Grouping::OneGroup, MarkEncoding::Entry);
+        let store = RaftRsStore { counter: Some((key, 1_000)), ..plain };
+        let mut node = Node::new(Application::RaftRs(store), vec![History::after(None, (9, 2), 0)]);
+        node.check_readings();
+        assert_eq!(node.convert(), Outcome::Right, "{key}");
+        assert!(node.run(&mut Rng::with_seed(1), 1));
+        assert_eq!(node.roll_back(""), Outcome::Right, "{key}");
+        assert_eq!(node.violations, [""; 0]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn drawn_nodes_whose_records_have_two_readings_keep_their_values() {
+    // A term named `t`, an unordered mark of an empty log, the term 1 as a tag, a commit index that is
+    // also a digit, a mark with a leader beside an empty log, and a digit of a command that rises like a
+    // term.
+    check_each([171, 192, 230, 251, 280, 311], |seed| assert_eq!(check(*seed).1, [""; 0]));
+}
+
+#[test]
+fn a_log_id_of_term_1_and_node_1_is_not_read_as_two_options() {
+    let case = Case::empty();
+    fs::copy(fixtures().join("rust-app/raft.redb"), case.path("raft.redb")).unwrap();
+    let layout = case.out("inspect raft.redb --layout");
+    let fields = "commit = \"varint, varint, varint\"\ncommit_term = \"varint\"\n";
+    assert!(layout.contains(fields), "{layout}");
+    fs::write(case.path("raft.layout"), layout).unwrap();
+    case.raftlog(0, "migrate raft.redb log --to fastlog");
+    case.raftlog(0, "migrate log back.redb --to redb --redb-layout raft.layout");
+    case.raftlog(0, "verify back.redb");
+}
+
+/// Imports the redb file of `node` as its application does, and checks what raft-rs then reads.
+fn import(node: &Node) -> Result<(), raftlog_raft_rs::Error> {
+    let builder = LogStore::builder(node.path("n/raft.redb.fastlog"));
+    let builder = builder.other_tables_to(node.path("n/state.redb"));
+    let groups = builder.import_redb(node.path("n/raft.redb")).open_groups()?;
+    for history in &node.histories {
+        let store = groups.open(&history.group.unwrap().to_string())?;
+        let mark = history.purged.unwrap();
+        assert_eq!(store.term(mark.index), Ok(mark.term));
+        assert_eq!(store.last_index(), Ok(history.commit));
+        let state = store.initial_state().unwrap();
+        assert_eq!((state.hard_state.term, state.hard_state.vote), (history.current_term, 1));
+        assert_eq!(state.conf_state.voters.len(), 5);
+    }
+    groups.close()
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_adapter_imports_a_table_for_each_record() {
+    let plain = RaftRsStore::plain(Grouping::TablePerRecord, MarkEncoding::Metadata);
+    let store = RaftRsStore { has_machine: true, ..plain };
+    let emptied = History::after(Some(3), (20, 2), 0);
+    let mut histories = vec![split_off(1), History::after(Some(2), (40, 6), 6), emptied];
+    let mut node = Node::new(Application::RaftRs(store.clone()), histories.clone());
+    import(&node).unwrap();
+    assert!(node.run(&mut Rng::with_seed(1), 3));
+    assert_eq!(node.roll_back(""), Outcome::Right, "{:?}", node.violations);
+
+    histories[1].entries.drain(..2);
+    let damaged = Node::new(Application::RaftRs(store), histories);
+    let before = fs::read(damaged.path("n/raft.redb")).unwrap();
+    import(&damaged).unwrap_err();
+    assert!(fs::read(damaged.path("n/raft.redb")).unwrap() == before);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_refused_conversion_names_the_group_that_lacks_an_entry() {
+    let store = RaftRsStore {
+        mark_key: "dummy",
+        ..RaftRsStore::plain(Grouping::Tuples, MarkEncoding::Entry)
+    };
+    let histories = vec![History::after(Some(1), (40, 6), 6), History::after(Some(2), (9, 2), 0)];
+    let node = Node::new(Application::RaftRs(store), histories);
+    let (code, report) = node.report("migrate n --in-place --other-tables-to n/state.redb");
+    let message = report["error"]["message"].as_str().unwrap_or_default();
+    assert!(code == 12 && message.contains("group \"2\": the log lacks entry 9"), "{report}");
 }

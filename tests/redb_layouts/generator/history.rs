@@ -12,7 +12,7 @@ pub struct Position {
     pub leader: u8,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct History {
     pub group: Option<u64>,
     /// The index of the first entry, or of the one that will be first.

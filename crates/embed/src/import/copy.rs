@@ -16,6 +16,7 @@ use raftlog_store_core::formats::embedded::{
     Forecast, GroupLayout, Record, RestartVote, RollbackRoute, fold_records, record_departure,
 };
 use raftlog_store_core::formats::fastlog::{FastLogSink, FastLogStore};
+use raftlog_store_core::formats::redb::described::RecordedLayout;
 use raftlog_store_core::formats::redb::other_tables::{self, LogView, Split};
 use raftlog_store_core::target::LogSink;
 use raftlog_store_core::target::Target;
@@ -50,7 +51,8 @@ impl<'s> Source<'s> {
         }
         let mut source = Source { settings, path, store, groups, forecast: Forecast::default() };
         source.refuse_hidden_vote()?;
-        let states = source.groups.iter().map(|(id, group)| (id.clone(), group.state.clone()));
+        let states =
+            source.groups.iter().map(|(id, group)| (id.clone(), group.source_state().clone()));
         let states = Vec::from_iter(states);
         source.forecast = Forecast::of(settings.fs.as_ref(), source.store.as_ref(), &states)?;
         if let Some(obstacle) = &source.forecast.stranded_members {
@@ -78,8 +80,9 @@ impl<'s> Source<'s> {
 
     /// The old log, with the program's keys in the note of each group.
     pub(super) fn with_keys(&self) -> Result<LogView<'_>, Error> {
-        let state_with_keys =
-            |id: &GroupId, state| self.groups.get(id).map_or(state, |group| group.state.clone());
+        let state_with_keys = |id: &GroupId, state| {
+            self.groups.get(id).map_or(state, |group| group.source_state().clone())
+        };
         Ok(LogView::new(self.store.as_ref(), state_with_keys)?)
     }
 
@@ -88,7 +91,7 @@ impl<'s> Source<'s> {
         let tables = self.store.other_contents().into_iter();
         let mut names: Vec<_> = tables.map(|(name, _)| format!("the table {name:?}")).collect();
         if let Some(first_group) = self.groups.values().next() {
-            for key in other_tables::other_keys(&first_group.state) {
+            for key in other_tables::other_keys(first_group.source_state()) {
                 names.push(format!("the key \"{}\"", key.escape_ascii()));
             }
         }
@@ -112,6 +115,7 @@ impl<'s> Source<'s> {
             progress.begin(Work::Copy, id);
             let state = self.with_schema_of_copy(group);
             let new_layout = self.settings.program.layout(self.path, &state)?;
+            let state = group.by_layout.clone().unwrap_or(state);
             let mut state = self.state_of_copy(id, group, state, is_split)?;
             record.write_at_departure(&mut state);
             sink.begin_group(id, &state)?;
@@ -247,6 +251,9 @@ impl<'s> Source<'s> {
         for (id, old) in &self.groups {
             progress.begin(Work::Compare, id);
             let mut state = copy.state(id)?;
+            if old.by_layout.is_some() {
+                state = RecordedLayout::for_adapter(&state, program.codec).unwrap_or(state);
+            }
             // No adapter has opened the copy yet, so only the old log knows the program's keys.
             for record in program.records() {
                 let key = old.layout.key_note(record).cloned().unwrap_or_default();

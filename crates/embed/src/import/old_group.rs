@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use crate::builder::Settings;
+use crate::keys::word;
 use crate::records::Records;
 use crate::{Error, Program, Types};
 use raftlog_model::{GroupId, HardState, IndexRange, LogIndex, LogState, SnapshotNote};
@@ -11,11 +12,16 @@ use raftlog_store_core::api::{HeadPiece, Store};
 use raftlog_store_core::formats::embedded::{
     GroupLayout, Record, USE_IMPORT_FROM, read_purge_record,
 };
+use raftlog_store_core::formats::redb::described::RecordedLayout;
+use raftlog_store_core::formats::redb::other_tables::is_log_key;
 
 /// One group of the old log.
 pub(super) struct OldGroup {
     /// The state as the program's types read it, with the program's keys in its note.
     pub(super) state: LogState,
+    /// The state as a layout reads it, if no named encoding does. The copy gets this state, as it does
+    /// from a conversion by the tool, and `state` is what the adapter then makes of it.
+    pub(super) by_layout: Option<LogState>,
     pub(super) layout: GroupLayout,
     /// The entries to copy. A crash during a purge may have left purged entries before them.
     pub(super) range: IndexRange,
@@ -31,6 +37,8 @@ impl OldGroup {
     ) -> Result<OldGroup, Error> {
         let program = &settings.program;
         let mut state = store.state(id)?;
+        let by_layout = RecordedLayout::for_adapter(&state, program.codec)
+            .map(|for_adapter| std::mem::replace(&mut state, for_adapter));
         if settings.types.is_some() {
             // raftlog's codec has decoded these fields, but only the program's types are reliable.
             state.hard = HardState::default();
@@ -46,13 +54,45 @@ impl OldGroup {
             Some(types) => decode_with_types(program, types, path, &layout, &mut state)?,
             None => decode_without_types(program, path, &layout, &mut state)?,
         }
+        if let Some(stored) = &by_layout {
+            state.compacted = stored.compacted;
+            state.snapshot.clone_from(&stored.snapshot);
+        }
 
         let first = state.compacted.and_then(|purged| purged.index.next()).unwrap_or_default();
         let range = IndexRange::new(first, IndexRange::ALL.last()).unwrap_or(IndexRange::ALL);
-        let mut group = OldGroup { state, layout, range };
+        let mut group = OldGroup { state, by_layout, layout, range };
+        group.check_layout(program, path)?;
         group.check_records(settings, path)?;
         group.skip_holes(path, store, id)?;
         Ok(group)
+    }
+
+    /// The state from which the copies are made.
+    pub(super) fn source_state(&self) -> &LogState {
+        self.by_layout.as_ref().unwrap_or(&self.state)
+    }
+
+    /// Refuses a group whose layout shows a hole, or does not give the adapter each record whole.
+    fn check_layout(&self, program: &Program, path: &Path) -> Result<(), Error> {
+        let Some(stored) = &self.by_layout else { return Ok(()) };
+        if let Some((mark, bounds)) = stored.compacted.zip(stored.bounds)
+            && mark.index.next() != Some(bounds.first())
+        {
+            let obstacle = format!("entries are missing before {}", bounds.first());
+            return Err(cannot_import(path, &obstacle));
+        }
+        for record in program.records() {
+            let is_lost = match self.layout.whole_record(&self.state, record) {
+                Some(_) => !is_log_key(stored, &self.layout.key(&self.state, record)),
+                None => record == Record::Vote && stored.hard.term.is_some(),
+            };
+            if is_lost {
+                let obstacle = format!("the {} would not reach the FastLog", word(record));
+                return Err(cannot_import(path, &obstacle));
+            }
+        }
+        Ok(())
     }
 
     /// The index of the last entry, or 0.

@@ -5,11 +5,13 @@ use std::path::Path;
 
 use crate::Error;
 use crate::builder::Settings;
+use crate::import::old_group::cannot_import;
 use raftlog_model::{Fault, GroupId, IndexRange, Severity};
 use raftlog_store_core::api::{Level, RedbSchema, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
-use raftlog_store_core::formats::embedded::GroupLayout;
-use raftlog_store_core::formats::redb::{open_file, origin};
+use raftlog_store_core::formats::embedded::{GroupLayout, Marks, RustLibrary};
+use raftlog_store_core::formats::redb::described::RecordedLayout;
+use raftlog_store_core::formats::redb::{open_any_file, open_file, origin};
 
 /// A progress callback that lets the work run to its end.
 pub(super) fn never_cancel(_: u64) -> ControlFlow<()> {
@@ -35,6 +37,7 @@ pub(super) fn refuse_damage<'f>(
 /// 1. The tables and the codec that raftlog detects, if they agree with the program's settings.
 /// 2. The tables that the program names, then the detected tables, then any tables. Each is tried in
 ///    the program's codec, and then as plain bytes, since the program's types decode the rows anyway.
+/// 3. For raft-rs, the layout that raftlog detects.
 ///
 /// A detected log that disagrees with the settings is tried after the first tables of step 2.
 pub(super) fn open_checked(settings: &Settings, path: &Path) -> Result<Box<dyn Store>, Error> {
@@ -79,7 +82,42 @@ pub(super) fn open_checked(settings: &Settings, path: &Path) -> Result<Box<dyn S
             return Ok(store);
         }
     }
+    if let Some(store) = open_by_layout(settings, path)? {
+        return Ok(store);
+    }
     Err(first_error.unwrap_or_else(|| program.other_codec(path, "no log".to_owned())))
+}
+
+/// Opens a log of raft-rs whose tables no named encoding has, such as one table for each record.
+/// `None` if the file has no such log.
+fn open_by_layout(settings: &Settings, path: &Path) -> Result<Option<Box<dyn Store>>, Error> {
+    if !settings.program.is_raft_rs() {
+        return Ok(None);
+    }
+    let store: Box<dyn Store> =
+        match open_any_file(settings.fs.as_ref(), settings.clock.as_ref(), path) {
+            Ok(store) => Box::new(store),
+            Err(error @ (StoreError::Locked { .. } | StoreError::Io(_))) => {
+                return Err(error.into());
+            }
+            Err(_) => return Ok(None),
+        };
+    for group in store.groups()? {
+        let state = store.state(&group)?;
+        let library = Marks::of(&state).and_then(|marks| marks.library());
+        if RecordedLayout::of(&state).is_none() || library != Some(RustLibrary::RaftRs) {
+            return Ok(None);
+        }
+    }
+    let unread = store.unread();
+    if let Some(doubt) = unread.doubts().next() {
+        return Err(cannot_import(path, doubt));
+    }
+    if unread.needs_layout() {
+        let obstacle = format!("the vote may be in {}", unread.places_words());
+        return Err(cannot_import(path, &obstacle));
+    }
+    check_contents(path, store).map(Some)
 }
 
 /// The schema or the tables that the program names, if it names any.
@@ -113,6 +151,11 @@ fn check(settings: &Settings, path: &Path, store: Box<dyn Store>) -> Result<Box<
     for group in store.groups()? {
         settings.program.layout(path, &store.state(&group)?)?;
     }
+    check_contents(path, store)
+}
+
+/// Returns `store`, unless it has a damaged page or entry.
+fn check_contents(path: &Path, store: Box<dyn Store>) -> Result<Box<dyn Store>, Error> {
     let checked = store.check(Level::Full, &mut never_cancel)?;
     refuse_damage(path, store.opening_faults().iter().chain(&checked.faults))?;
     for group in store.groups()? {

@@ -14,7 +14,7 @@ use crate::migrate::{
     state_machine, unmigrated_snapshots_note, unread,
 };
 use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Rule, Severity};
-use crate::node::{EntryVisitor, Reader};
+use crate::node::{EntryVisitor, Reader, describe_group};
 use crate::rules::Surroundings;
 use crate::store::embedded::{NodeRecord, adopt_empty_tables, fold_records, record_departure};
 use crate::store::open::note_in_target;
@@ -501,7 +501,11 @@ impl Draft {
         if outcome.findings.codes_in_error().any(|code| is_refused(code, options)) {
             return Err(Error::Findings { outcome });
         }
-        if let Some(what) = groups.iter().find_map(|group| group.unfit_reason.clone()) {
+        for group in &groups {
+            let Some(mut what) = group.unfit_reason.clone() else { continue };
+            if groups.len() > 1 {
+                what = format!("{}: {what}", describe_group(&group.id));
+            }
             return Err(Error::Unfit { what, outcome });
         }
         let unreadable =

@@ -6,7 +6,7 @@ use crate::api::{Store, StoreError};
 use crate::formats::embedded::gaps::SharedFacts;
 use crate::formats::embedded::{Departure, RollbackGap};
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::stale::Leftovers;
+use crate::formats::redb::other_tables::leftovers::Leftovers;
 use raftlog_model::{GroupId, LogState};
 use raftlog_vfs::Fs;
 

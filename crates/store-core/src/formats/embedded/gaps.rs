@@ -15,7 +15,8 @@ use crate::formats::embedded::{GroupLayout, KeyNote, Marks, Record, RustLibrary}
 use crate::formats::redb::described::{LogLayout, RecordedLayout};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::ends::{COMPARED_GROUPS_MAX, refresh_after};
-use crate::formats::redb::other_tables::stale::{Change, Leftovers};
+use crate::formats::redb::other_tables::leftovers::Leftovers;
+use crate::formats::redb::other_tables::stale::Change;
 use crate::formats::redb::other_tables::{
     RedbFile, Row, is_key_of_raftlog, is_log_key, rows_of_small_tables,
 };
@@ -369,7 +370,7 @@ impl<'d> Departure<'d> {
             return Some(RollbackGap::new(RollbackRoute::ImportAndExport, cause, USE_IMPORT_FROM));
         }
         let index = LogIndex(super::last_index(&later).unwrap_or_default().0.saturating_add(AHEAD));
-        later.compacted = Some(LogId { index, term: Term(AHEAD + 1) });
+        later.compacted = Some(LogId { index, term: Term(AHEAD - 1) });
         later.bounds = index.next().map(IndexRange::single);
         let old = OldRecords::of(&layout, &later, None)?;
         if let Err(cause) = old.refuse_outgrown() {

@@ -8,6 +8,8 @@ use crate::codec::raft_protobuf::{snapshot_metadata, write_snapshot_metadata};
 use crate::formats::redb::agreement::{Agreement, LogFacts, agreement, agreement_at_conversion};
 use crate::formats::redb::described::Number;
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::words::parts_of_key;
+use raftlog_model::bytes::fields;
 use raftlog_model::{LogId, LogIndex, LogState, Term};
 
 /// An encoding of two numbers.
@@ -93,8 +95,20 @@ impl Encoding {
         // The field numbers identify this message even if its index is outdated, except that an `Entry`
         // has the same fields in the opposite order.
         let as_entry = agreement_at_conversion(LogIndex(id.term.0), Some(Term(id.index.0)), state);
-        id.term.0 > 0 && (has_members(old) || found > as_entry || id.index.0 == id.term.0)
+        id.term.0 > 0 && (has_conf_state(old) || found > as_entry || id.index.0 == id.term.0)
     }
+}
+
+/// Whether the field 1 is present, even without members. An `Entry` has a number there.
+fn has_conf_state(metadata: &[u8]) -> bool {
+    fields(metadata).any(|field| matches!(field, Ok((1, _))))
+}
+
+/// Whether the record `old` under `key` is an `Entry` without data just as well as a `SnapshotMetadata`.
+fn may_be_entry(key: &[u8], old: &[u8]) -> bool {
+    snapshot_metadata(old).is_some_and(|(id, _)| id.index.0 == id.term.0)
+        && !has_conf_state(old)
+        && !parts_of_key(key).any(|name| name.names_snapshot_metadata())
 }
 
 fn has_members(metadata: &[u8]) -> bool {
@@ -125,11 +139,7 @@ impl SharedEncodings {
             return;
         }
         let own = fitting(old, state);
-        // An `Entry` has the same bytes as this metadata.
-        let is_symmetric = own.contains(&Encoding::Metadata)
-            && !has_members(old)
-            && snapshot_metadata(old).is_some_and(|(id, _)| id.index.0 == id.term.0);
-        if !own.is_empty() && !is_symmetric {
+        if !own.is_empty() && !may_be_entry(key, old) {
             self.confirmed.insert(key.to_vec());
         }
         let shared = self.by_key.entry(key.to_vec()).or_insert_with(Encoding::all);
@@ -171,21 +181,28 @@ pub(super) struct MarkWriter<'w> {
 
 impl MarkWriter<'_> {
     /// `id` in the encoding of the `old` record under `key`. `None` if no encoding fits, or if several fit
-    /// and give different bytes, as for a record of zeros.
+    /// and give different bytes, as for a record of zeros or one whose index equals its term.
     pub(super) fn rewritten(&self, key: &[u8], old: &[u8], id: LogId) -> Option<Vec<u8>> {
         let mut encodings = fitting(old, self.state);
         if let Some(shared) = self.shared.by_key.get(key) {
             encodings.retain(|encoding| shared.contains(encoding));
         }
         let members = if has_members(old) { self.members } else { &[] };
+        // Both messages also have the same bytes for a new mark whose index equals its term.
+        if may_be_entry(key, old) && !self.shared.is_confirmed(key) && id.index.0 != id.term.0 {
+            return None;
+        }
         self.write(&encodings, id, members)
     }
 
     /// `id` for a group that has no value under `key`. Unless other groups show an encoding, it is the
     /// metadata of a snapshot.
     pub(super) fn created(&self, key: &[u8], id: LogId) -> Option<Vec<u8>> {
-        let shared = self.shared.by_key.get(key).map(Vec::as_slice);
-        self.write(shared.unwrap_or(&[Encoding::Metadata]), id, self.members)
+        match self.shared.by_key.get(key) {
+            None => self.write(&[Encoding::Metadata], id, self.members),
+            Some(shared) if self.shared.is_confirmed(key) => self.write(shared, id, self.members),
+            Some(_) => None,
+        }
     }
 
     fn write(&self, encodings: &[Encoding], id: LogId, members: &[u8]) -> Option<Vec<u8>> {

@@ -226,6 +226,16 @@ pub fn open_file(
     RedbStore::open_named(fs, path, schema, lock_file(fs, clock, path, Duration::ZERO)?)
 }
 
+/// Like [`open_file`], but the log may also be read by the layout that raftlog finds.
+///
+/// # Errors
+/// As [`Driver::open`].
+#[doc(hidden)]
+pub fn open_any_file(fs: &dyn Fs, clock: &dyn Clock, path: &Path) -> Result<RedbStore, StoreError> {
+    let lock = lock_file(fs, clock, path, Duration::ZERO)?;
+    RedbStore::open(fs, path, &RedbSchema::default(), lock)
+}
+
 /// Whether the store is a directory with a file for each group.
 fn is_directory(opening: &Opening<'_>) -> bool {
     opening.files.iter().any(|file| file.path != opening.store)

@@ -48,7 +48,7 @@ pub use crate::api::{Names, RedbFormat, RedbOrigin, RedbSchema};
 pub use crate::new_store::placeholder;
 pub use directory::{RedbDirectory, UnrelatedFiles, group_of, name_pattern_of};
 #[doc(hidden)]
-pub use driver::{RedbDriver, open_file};
+pub use driver::{RedbDriver, open_any_file, open_file};
 pub use format::recognise;
 #[doc(hidden)]
 pub use map_style::differ_in_style_only;

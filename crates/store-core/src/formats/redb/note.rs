@@ -12,7 +12,7 @@ use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
 use crate::formats::redb::other_tables::Whereabouts;
-use crate::formats::redb::other_tables::stale::Leftovers;
+use crate::formats::redb::other_tables::leftovers::Leftovers;
 use crate::formats::redb::schema::GroupTables;
 use crate::formats::redb::schemas::Schema;
 use raftlog_model::{LogState, SharedBytes, StableMap};

@@ -16,6 +16,7 @@ mod join;
 mod keep;
 mod kept;
 mod keys;
+pub(crate) mod leftovers;
 mod seed;
 mod split;
 pub(crate) mod stale;

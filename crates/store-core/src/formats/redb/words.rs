@@ -173,6 +173,18 @@ impl Words {
         })
     }
 
+    /// Whether this is the name of the message `SnapshotMetadata`.
+    pub fn names_snapshot_metadata(&self) -> bool {
+        self.has_part(&["snapshotmeta", "snapmeta"])
+    }
+
+    /// Whether the value counts compactions. `compacted_count` counts entries, and may be an index.
+    fn counts_compactions(&self) -> bool {
+        const EVENTS: [&str; 5] =
+            ["compaction", "compactions", "truncation", "truncations", "purges"];
+        self.has(&EVENTS) && self.has(&["count", "counter", "num", "runs", "total"])
+    }
+
     /// Whether the value is computed from the bytes of a snapshot.
     pub fn names_check_of_snapshot(&self) -> bool {
         self.topic() == Some(Topic::Snapshot)
@@ -206,6 +218,11 @@ impl Words {
 
     pub fn says_term(&self) -> bool {
         self.has(&["term"]) || self.joined.ends_with("term")
+    }
+
+    /// Whether a member of a log id with this name may be its term.
+    pub fn abbreviates_term(&self) -> bool {
+        matches!(&*self.joined, "t" | "tm" | "trm")
     }
 
     pub fn says_index(&self) -> bool {
@@ -263,7 +280,8 @@ impl Words {
             || self.has_part(&["votedfor", "votefor", "lastvote", "raftvote"]);
         let is_for_both =
             self.words.first().is_some_and(|first| first == "term") || self.has(&["and"]);
-        let says_other = self.has_part(&OTHER_PARTS) || self.has(&OTHER_WORDS);
+        let says_other =
+            self.has_part(&OTHER_PARTS) || self.has(&OTHER_WORDS) || self.counts_compactions();
         Some(match () {
             () if self.has_part(&["appl"]) && !self.has_part(&["application", "member"]) => {
                 Topic::Applied

@@ -216,8 +216,11 @@ impl<'r> OldRecords<'r> {
             }
             let may_be_maintained =
                 self.layout.opaque.is_none() || !self.state.stable.contains_key(record.key);
-            let is_current =
-                may_be_maintained && (record.holds(start.index.0) || record.holds(start.term.0));
+            // The term may have a record of its own. But an old mark may also have the current term.
+            let is_old = self.old_start().is_some_and(|old| old.0 > 0 && record.holds(old.0))
+                && !parts_of_key(record.key).any(|name| name.says_term());
+            let is_current = may_be_maintained
+                && (record.holds(start.index.0) || record.holds(start.term.0) && !is_old);
             if let Some(bytes) = updated(record.key, record.value).filter(|_| mark.is_none()) {
                 mark =
                     Some(NewRecord { key: record.key.to_vec(), value: StableValue::bytes(&bytes) });

@@ -198,6 +198,12 @@ impl Role {
 }
 
 impl Record {
+    /// Whether the index and the term of its purge mark have one field, because they were equal.
+    pub(super) fn has_unordered_mark(&self) -> bool {
+        let term = self.fields.get(&Role::PurgedTerm);
+        term.is_some_and(|field| !field.is_unknown()) && term == self.fields.get(&Role::Purged)
+    }
+
     /// The stable key under which other formats keep this record.
     pub fn stable_key(&self) -> Vec<u8> {
         format!("{}/{}", self.table, self.key).into_bytes()

@@ -41,7 +41,7 @@ pub(crate) fn refresh_after(
             let (key, name) = (record.stable_key(), record.key.as_bytes());
             let own_name = if record.is_of_log() { b"" } else { name };
             let stored = state.stable.get(&key).filter(|_| record.fields.is_empty());
-            let stored = stored.map(|value| &*value.bytes);
+            let stored = stored.map(|value| (&key[..], &*value.bytes));
             if is_related(&key)
                 && is_related(name)
                 && change.outdates_record(own_name, stored, &parts)
@@ -78,7 +78,7 @@ pub(crate) fn refresh_after(
             if let Some(new) = new {
                 updates.push((key.to_vec(), StableValue::bytes(&new)));
             } else if declared.is_some()
-                || change.outdates_record(row.unwrap_or(key), Some(value), &parts)
+                || change.outdates_record(row.unwrap_or(key), Some((key, value)), &parts)
             {
                 // A flag is offered only if it can work.
                 let flag_works = declared.is_none() && updated(Topic::Last, true).is_some();

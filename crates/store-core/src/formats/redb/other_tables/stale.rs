@@ -2,17 +2,16 @@
 //! it left redb. Rollback stops at such a row, because the program would read an outdated value.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::path::Path;
-
-use serde::{Deserialize, Serialize};
 
 use crate::api::StoreError;
 use crate::formats::redb::described::Part;
 use crate::formats::redb::note::{InFastLog, RedbNote, ends_of};
 use crate::formats::redb::other_tables::applied::Row;
+use crate::formats::redb::other_tables::leftovers::Leftovers;
 use crate::formats::redb::words::{self, Topic, Words, may_name_mark, may_name_position};
 use crate::io::shell::quoted;
-use raftlog_model::bytes::crc32;
 use raftlog_model::{Entry, LogIndex, LogState};
 
 /// Versions, node ids and counters are often below this, so such a number needs a second sign.
@@ -66,43 +65,6 @@ impl Stale {
             self.name
         );
         StoreError::Refused { path: path.to_owned(), what, way_out: self.advice() }
-    }
-}
-
-/// The checksums of the values that a group had when it left redb. The application has written any other
-/// value since, so that value cannot describe the log as it was at the conversion.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Leftovers {
-    values: BTreeSet<u32>,
-    /// The checksums of the names of suspicious rows that have room for several numbers. A state machine
-    /// may update its own number in such a row, and carry an old index of the log along.
-    mixed_rows: BTreeSet<u32>,
-}
-
-impl Leftovers {
-    /// For a group with this `state`, and the `rows` of other tables. `None` if they are too many for a note.
-    pub(crate) fn of(state: &LogState, rows: &[Row]) -> Option<Leftovers> {
-        const VALUES_MAX: usize = 256;
-        let mut values =
-            BTreeSet::from_iter(state.stable.values().map(|value| crc32(&value.bytes)));
-        let mut mixed_rows = BTreeSet::new();
-        let future = Change::future(state);
-        for row in rows.iter().filter(|row| future.outdates_row(row)) {
-            let Some(value) = &row.value else { continue };
-            values.insert(crc32(value));
-            if value.len() > size_of::<u64>() {
-                mixed_rows.insert(crc32(&row.name()));
-            }
-        }
-        (values.len() <= VALUES_MAX).then_some(Leftovers { values, mixed_rows })
-    }
-
-    fn has_value(&self, value: &[u8]) -> bool {
-        self.values.contains(&crc32(value))
-    }
-
-    fn has_row(&self, row: &Row, value: &[u8]) -> bool {
-        self.has_value(value) || self.mixed_rows.contains(&crc32(&row.name()))
     }
 }
 
@@ -160,7 +122,7 @@ impl Change {
     }
 
     /// The numbers that described the log at the conversion, and no longer do.
-    fn old_numbers(&self) -> Vec<u64> {
+    pub(super) fn old_numbers(&self) -> Vec<u64> {
         let Some((first, last)) = self.left else { return Vec::new() };
         let mut numbers = Vec::new();
         if self.has_new_last_entry {
@@ -175,17 +137,28 @@ impl Change {
         numbers
     }
 
-    /// Whether the `parts` of the row `key`, in a table of the log, may be outdated. `stored` is its value,
-    /// unless the rollback itself writes to the row.
+    /// The indexes that may have been the commit index at the conversion, apart from the last one.
+    pub(super) fn recent_indexes(&self) -> Range<u64> {
+        let last = self.left.filter(|_| self.has_new_last_entry).map_or(0, |(_, last)| last);
+        last.saturating_sub(COMMIT_LAG_MAX).max(TELLING_INDEX_MIN)..last
+    }
+
+    /// Whether the row with this whole `name` may have had `number` in its `value` since the conversion.
+    fn is_leftover(&self, name: &[u8], value: &[u8], number: u64) -> bool {
+        self.leftovers.as_ref().is_none_or(|leftovers| leftovers.has(name, value, number))
+    }
+
+    /// Whether the `parts` of the row `key`, in a table of the log, may be outdated. `stored` is its stable
+    /// key and its value, unless the rollback itself writes to the row.
     pub(super) fn outdates_record(
         &self,
         key: &[u8],
-        stored: Option<&[u8]>,
+        stored: Option<(&[u8], &[u8])>,
         parts: &[Part<'_>],
     ) -> bool {
-        let known = self.leftovers.as_ref().zip(stored);
-        let may_be_leftover = known.is_none_or(|(leftovers, value)| leftovers.has_value(value));
-        self.outdates(Place::BesideLog, key, parts, may_be_leftover)
+        let is_leftover =
+            |number| stored.is_none_or(|(name, value)| self.is_leftover(name, value, number));
+        self.outdates(Place::BesideLog, key, parts, &is_leftover)
     }
 
     /// Whether a row of another table may be outdated.
@@ -199,21 +172,20 @@ impl Change {
         };
         let (has_name, parts) = (row.key.iter().any(u8::is_ascii_alphabetic), Part::of(value, []));
         let key = if has_name { &row.key[..] } else { b"" };
-        let may_be_leftover =
-            self.leftovers.as_ref().is_none_or(|leftovers| leftovers.has_row(row, value));
+        let is_leftover = |number| self.is_leftover(&row.name(), value, number);
         // A table with one row may have the name of its record.
-        (has_name || place == Place::Records) && self.outdates(place, key, &parts, may_be_leftover)
-            || row.is_alone && self.outdates(place, row.table.as_bytes(), &parts, may_be_leftover)
+        (has_name || place == Place::Records) && self.outdates(place, key, &parts, &is_leftover)
+            || row.is_alone && self.outdates(place, row.table.as_bytes(), &parts, &is_leftover)
     }
 
-    /// An old number counts only in a row that `may_be_leftover`. A name that promises a current value
-    /// counts in any row.
+    /// An old number counts only if it `is_leftover`, or if it is beside the log under the name of a
+    /// position. A name that promises a current value counts in any row.
     fn outdates(
         &self,
         place: Place,
         key: &[u8],
         parts: &[Part<'_>],
-        may_be_leftover: bool,
+        is_leftover: &dyn Fn(u64) -> bool,
     ) -> bool {
         fn names<'n>(key: &'n [u8], part: &'n Part<'_>) -> impl Iterator<Item = &'n [u8]> {
             std::iter::once(key).chain(part.path.iter().map(String::as_bytes))
@@ -243,16 +215,19 @@ impl Change {
             }
         };
         let has_old_number = |part: &&Part<'_>| {
-            self.old_numbers().into_iter().any(|it| part.holds(it) && is_telling(part, it))
+            let is_position = place == Place::BesideLog && names(key, part).any(may_name_position);
+            self.old_numbers().into_iter().any(|old| {
+                part.holds(old) && is_telling(part, old) && (is_position || is_leftover(old))
+            })
         };
         // Under any name, the id or the index of a recent entry may be the commit index.
         let has_recent_id = || {
-            let last = self.left.filter(|_| self.has_new_last_entry).map_or(0, |(_, last)| last);
-            let mut recent = last.saturating_sub(COMMIT_LAG_MAX).max(TELLING_INDEX_MIN)..last;
+            let mut recent = self.recent_indexes();
             let is_bare = matches!(parts[..], [part] if part.path.is_empty());
             place == Place::BesideLog
                 && (has_old_term || is_bare)
-                && recent.any(|index| parts.iter().any(|part| part.holds(index)))
+                && recent
+                    .any(|index| parts.iter().any(|part| part.holds(index)) && is_leftover(index))
         };
         let mut seen = BTreeSet::new();
         let lacks_named_value = |part: &&Part<'_>| {
@@ -266,7 +241,7 @@ impl Change {
                     .is_some_and(|it| seen.insert(place_in_row.to_vec()) && !it.iter().any(holds))
             })
         };
-        if may_be_leftover && (parts.iter().any(has_old_number) || has_recent_id()) {
+        if parts.iter().any(has_old_number) || has_recent_id() {
             return true;
         }
         parts.iter().any(lacks_named_value)

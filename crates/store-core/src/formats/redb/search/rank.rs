@@ -1,5 +1,7 @@
 //! Ranks a named codec and a layout that read the same entries.
 
+use std::collections::BTreeMap;
+
 use crate::api::{RedbSchema, StoreError, Unread};
 use crate::codec::ValueCodec;
 use crate::formats::redb::agreement::{Agreement, LogFacts, agreement};
@@ -13,7 +15,9 @@ use crate::formats::redb::search::{Log, state_of};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::unread::is_of_many_programs;
 use crate::formats::redb::words::{Topic, boundary_of};
-use raftlog_model::{Candidate, Code, IndexRange, LogId, LogIndex, LogState, Severity, Term};
+use raftlog_model::{
+    Candidate, Code, GroupId, IndexRange, LogId, LogIndex, LogState, Severity, Term,
+};
 
 /// The groups of a file share their keys, so a few of them show what a candidate leaves unread.
 const RANKED_GROUPS_MAX: usize = 16;
@@ -66,6 +70,9 @@ pub(super) struct NamedCandidate {
     pub(super) assigned: AssignedTables,
     /// The states of the first groups.
     states: Vec<LogState>,
+    /// The states of the further groups whose purge mark the codec has not decoded. Entries may be
+    /// missing after such a mark, which only a layout shows.
+    opaque_starts: BTreeMap<GroupId, LogState>,
     unread: Unread,
     /// Whether a record does not decode although the codec defines its form.
     is_refuted: bool,
@@ -88,8 +95,14 @@ impl NamedCandidate {
             states.push(state);
         }
         let gaps = unread_by(pages, tables, &assigned, &states)?;
-        let mut named =
-            NamedCandidate { assigned, states, unread: gaps.unread, is_refuted, rank: BEST };
+        let mut named = NamedCandidate {
+            assigned,
+            states,
+            opaque_starts: BTreeMap::new(),
+            unread: gaps.unread,
+            is_refuted,
+            rank: BEST,
+        };
         // These two codecs say nothing about the records, so whoever names one has not chosen to lose them.
         let says_nothing = |codec| matches!(codec, ValueCodec::JsonObject | ValueCodec::RaftLog);
         if given.schema.is_some() || !given.codec.is_none_or(says_nothing) {
@@ -110,13 +123,35 @@ impl NamedCandidate {
         };
         let order = if named.has_unproven_order() { Vote::Assumed } else { Vote::Read };
         named.rank.vote = named.rank.vote.min(vote).min(order);
-        if matches!(codec, ValueCodec::Protobuf(_)) && named.states.iter().any(has_opaque_start) {
-            named.rank.purge_mark = Mark::Located;
+        if matches!(codec, ValueCodec::Protobuf(_)) {
+            named.find_opaque_starts(pages)?;
+            if named.ranked_states().any(has_opaque_start) {
+                named.rank.purge_mark = Mark::Located;
+            }
         }
         if named.unread.may_hold_purge_mark || gaps.misses_future_purge_mark {
             named.rank.purge_mark = Mark::Missed;
         }
         Ok(named)
+    }
+
+    fn find_opaque_starts(&mut self, pages: &Pages) -> Result<(), StoreError> {
+        for (group, tables) in self.assigned.groups.iter().skip(RANKED_GROUPS_MAX) {
+            match state_of(pages, &self.assigned, group, tables) {
+                Ok((state, _)) if has_opaque_start(&state) => {
+                    self.opaque_starts.insert(group.clone(), state);
+                }
+                Err(error @ StoreError::Io(_)) => return Err(error),
+                // Damage is reported when the group is read.
+                Ok(_) | Err(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// The states that are compared with those of a layout, in the order of their groups.
+    fn ranked_states(&self) -> impl Iterator<Item = &LogState> {
+        self.states.iter().chain(self.opaque_starts.values())
     }
 
     /// Lowers the rank for each record that the entries contradict. Numbers without names decode in
@@ -181,10 +216,12 @@ impl NamedCandidate {
     /// The score of a layout for the same groups. A layout that reads the same values as the codec
     /// confirms the codec, and scores no higher.
     fn rank_of(&self, layout: &DescribedLog) -> Rank {
-        let groups = layout.found().groups.values().take(RANKED_GROUPS_MAX);
+        let all = &layout.found().groups;
+        let further = self.opaque_starts.keys().filter_map(|group| all.get(group));
+        let groups = all.values().take(RANKED_GROUPS_MAX).chain(further);
         let states: Vec<_> =
             groups.map(|group| layout.state(group, &RedbNote::default())).collect();
-        let pairs = || states.iter().zip(&self.states);
+        let pairs = || states.iter().zip(self.ranked_states());
         let has_same_vote = self.unread.places_of_vote.is_empty()
             && pairs().all(|(own, other)| {
                 (own.hard.term, candidate_in(own)) == (other.hard.term, candidate_in(other))
@@ -197,7 +234,7 @@ impl NamedCandidate {
         };
         let mark = |role: Role, of_codec: Mark, index: fn(&LogState) -> Option<LogIndex>| {
             let is_absent =
-                of_codec == Mark::Read && self.states.iter().all(|state| index(state).is_none());
+                of_codec == Mark::Read && self.ranked_states().all(|state| index(state).is_none());
             match () {
                 () if is_absent => Mark::Read,
                 () if !layout.has(role) => Mark::Missed,

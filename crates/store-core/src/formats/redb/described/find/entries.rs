@@ -363,6 +363,7 @@ impl Numbers {
             _ if by_codec(best) => true,
             _ if best.range.is_some() && best.last() >= USUAL_TERM_END => false,
             _ if follows_text(&best.field) && rows.len() < TEXT_ROWS_MIN => false,
+            _ if is_digit_of_text(best, last_row) => false,
             // The entry that creates a cluster of openraft has the term 0, which shows no place.
             true if last_index.0 == 0 => is_named(best),
             true => {
@@ -452,6 +453,22 @@ fn skips_as_text(field: &Field, row: &[u8], range: &Option<Range<usize>>) -> boo
         matches!(step, Step::Plain(Form::Text(_)))
             && overlap(&range_of(&leading.clone().into(), row), range)
     })
+}
+
+/// Whether the number is a digit in a text, such as a counter in the command. In a few rows, that rises
+/// as a term does.
+fn is_digit_of_text(candidate: &Candidate, row: &[u8]) -> bool {
+    const TEXT_BYTES_MIN: usize = 4;
+    let Some(range) = candidate.range.as_ref().filter(|range| range.len() == 1) else {
+        return false;
+    };
+    let text = row.get(..range.end).and_then(<[u8]>::last_chunk::<TEXT_BYTES_MIN>);
+    !follows_text(&candidate.field)
+        && !candidate.field.is_named()
+        && candidate
+            .all()
+            .all(|number| u8::try_from(number).is_ok_and(|byte| byte.is_ascii_digit()))
+        && text.is_some_and(|text| text.iter().all(|byte| (b' '..=b'~').contains(byte)))
 }
 
 fn follows_text(field: &Field) -> bool {

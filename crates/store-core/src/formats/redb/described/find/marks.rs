@@ -254,6 +254,14 @@ impl Log<'_> {
                 _ => {}
             }
         }
+        // A rollback would otherwise give the mark a new index, and leave its old term.
+        if topic == Some(Topic::Purge) && id.index.is_some() && id.term.is_none() {
+            let term_max = self.ends.terms.map(|(first, _)| first.0).or(self.current_term);
+            let abbreviated = leaves.iter().find(|leaf| leaf.name().abbreviates_term());
+            let term =
+                abbreviated.and_then(|leaf| Some((leaf.field.clone(), leaf.value.as_u64()?)));
+            id.term = term.filter(|(_, term)| Some(*term) <= term_max);
+        }
         id
     }
 
@@ -349,13 +357,17 @@ impl Log<'_> {
                 && item.counter() < Some(LONE_INDEX_END)
                 && !may_be_null
         };
-        let lone = lone_items(row, self.context, is_number);
+        let mut lone = lone_items(row, self.context, is_number);
+        // A byte from 48 to 57 is also a digit, but a log that reaches so far has committed more than 9 entries.
+        if topic == Topic::Commit && row.value.len() == 1 && self.ends.bounds.is_some() {
+            lone.order_by_key(|item| Family::of(&item.field) != self.context.family);
+        }
         let lone = lone.iter().filter(|_| !is_counter).map(|item| match is_term {
             true => Id { term: number(item), ..Id::default() },
             false => Id { index: number(item), ..Id::default() },
         });
         if let Some(fields) = lone.into_iter().find_map(|id| self.confirm(topic, id)) {
-            return Some(fields);
+            return Some(self.unless_id(row, topic, fields));
         }
         let mut ids = self.ids_by_position(row);
         if topic == Topic::Snapshot {
@@ -370,6 +382,39 @@ impl Log<'_> {
         let [index, term] = numbers;
         let is_swapped_too = confirmed.any(|(other, _)| other == [term, index]);
         (!is_swapped_too).then_some(fields)
+    }
+
+    /// The term 1 and the node 1 of an id look like tags of `Option`s before a `lone` number. Returns the
+    /// fields of the record, given that the entries may confirm both readings.
+    fn unless_id(&self, row: &Small<'_>, topic: Topic, mut lone: Fields) -> Fields {
+        let has_step = |wanted: fn(&Step) -> bool| {
+            lone.iter().any(|(_, field)| field.steps.iter().any(wanted))
+        };
+        if !has_step(|step| matches!(step, Step::Optional(_))) {
+            return lone;
+        }
+        let mut ids = self.ids_by_position(row);
+        ids.retain(|id| matches!(id.numbers(), [Some(1..), Some(1)]) && self.is_like_entries(id));
+        let Some(id) = ids.into_iter().find_map(|id| self.confirm(topic, id)) else { return lone };
+        // No program nests two `Option`s around an index.
+        if has_step(|step| *step == Step::Some) {
+            return id;
+        }
+        // Both readings have the same index, but a rollback in a later term would write different bytes.
+        let begins_in_first_term = self.ends.terms.is_some_and(|(first, _)| first == Term(1));
+        if topic == Topic::Purge
+            && begins_in_first_term
+            && !Words::of(row.name.as_bytes()).says_index()
+        {
+            lone.push((Role::PurgedTerm, Field::unknown()));
+        }
+        lone
+    }
+
+    /// Whether `id` has the form of the entries' ids.
+    fn is_like_entries(&self, id: &Id) -> bool {
+        id.index.as_ref().is_some_and(|(field, _)| Family::of(field) == self.context.family)
+            && id.leader.is_some() == self.entry.leader.is_some()
     }
 
     /// Every reading of a record without names as a purge mark with a term, the likeliest first.
@@ -432,18 +477,16 @@ impl Log<'_> {
 
     /// Whether `id` has the form of the entries' ids, and is that of an entry beyond an end of the log.
     fn is_of_lost_entry(&self, topic: Topic, id: &Id) -> bool {
-        let (Some((field, index)), Some((_, term))) = (&id.index, &id.term) else { return false };
+        let (Some((_, index)), Some((_, term))) = (&id.index, &id.term) else { return false };
         let Some((bounds, (first, last))) = self.ends.bounds.zip(self.ends.terms) else {
             return false;
         };
-        let is_like_entries = Family::of(field) == self.context.family
-            && id.leader.is_some() == self.entry.leader.is_some();
         let is_beyond = match topic {
             Topic::Commit => *index > bounds.last().0 && *term >= last.0,
             Topic::Purge => (1..bounds.first().0).contains(index) && (1..=first.0).contains(term),
             _ => false,
         };
-        is_like_entries && is_beyond && Some(*term) <= self.current_term
+        self.is_like_entries(id) && is_beyond && Some(*term) <= self.current_term
     }
 
     /// A snapshot has its id before its data, or in the metadata of raft-rs.

@@ -102,7 +102,12 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
     }
     let best = scored.iter().min_by_key(|(_, count)| Reverse(*count));
     let Some(&(best, count)) = best.filter(|(_, count)| *count > 0) else {
-        if let Some(record) = listed.as_ref().filter(|record| groups.has_purged(record)) {
+        if listed.as_ref().is_some_and(|record| is_counter(reading, record)) {
+            let records = reading.layout.records.iter_mut();
+            for record in records.filter(|record| record.stable_key() == key) {
+                record.fields.clear();
+            }
+        } else if let Some(record) = listed.as_ref().filter(|record| groups.has_purged(record)) {
             let place = record.words();
             reading.guessed_marks.push(format!("no entry confirms the purge mark in the {place}"));
         }
@@ -127,6 +132,19 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
         Some(record) => *record = chosen,
         None => records.push(chosen),
     }
+}
+
+/// Whether `record`, which no group confirms, is a bare number beside a record with the name of a purge
+/// mark. An empty log contradicts no number, and a rollback would overwrite it.
+fn is_counter(reading: &Reading, record: &Record) -> bool {
+    let is_named_mark = |record: &Record| {
+        record.fields.contains_key(&Role::Purged)
+            && boundary_of(&record.stable_key()) == Some(Topic::Purge)
+    };
+    record.fields.len() == 1
+        && record.fields.values().all(|field| !field.is_unknown())
+        && !is_named_mark(record)
+        && reading.layout.records.iter().any(is_named_mark)
 }
 
 fn is_swapped(one: &Record, other: &Record) -> bool {

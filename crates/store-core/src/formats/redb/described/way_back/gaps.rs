@@ -1,5 +1,6 @@
 //! Tries the rollback of a log at its conversion, as if the node had voted and purged.
 
+use crate::formats::embedded::RustLibrary;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::way_back::{Lookup, Returning};
@@ -14,11 +15,13 @@ pub(in crate::formats) struct LayoutGap {
     field: String,
     /// Whether the file has no record with this role, so that the application may store none.
     is_absent: bool,
+    /// Whether the entries lack the field, and not a record.
+    is_of_rows: bool,
 }
 
 impl LayoutGap {
     fn new(role: Role, cause: String) -> LayoutGap {
-        LayoutGap { cause, role, field: "STEPS".to_owned(), is_absent: false }
+        LayoutGap { cause, role, field: "STEPS".to_owned(), is_absent: false, is_of_rows: false }
     }
 
     fn absent(role: Role) -> LayoutGap {
@@ -37,6 +40,9 @@ impl LayoutGap {
     }
 
     pub fn advice(&self) -> String {
+        if self.is_of_rows {
+            return "pass the layout of a node that has entries to --redb-layout".to_owned();
+        }
         let advice = format!(
             "in a layout file (see docs/redb.md), add `{} = \"{}\"` to its [[record]], and pass \
              that file to --redb-layout",
@@ -81,6 +87,22 @@ impl RecordedLayout {
                 );
                 gaps.push(LayoutGap::new(*role, cause));
             }
+            if record.has_unordered_mark() {
+                let cause =
+                    format!("the order of index and term in the {} is unknown", record.words());
+                gaps.push(LayoutGap::new(Role::Purged, cause));
+            }
+        }
+        // An adapter for openraft knows the leaders. Any other program has them only in its rows.
+        let lacks_leaders = state.bounds.is_none()
+            && layout.log.leader.is_none()
+            && self.library() != Some(RustLibrary::Openraft);
+        if lacks_leaders && layout.has(Role::PurgedLeader) {
+            let cause = "the log is empty, and does not show where an entry has its leader";
+            gaps.push(LayoutGap {
+                is_of_rows: true,
+                ..LayoutGap::new(Role::PurgedLeader, cause.to_owned())
+            });
         }
         // Below 128 both kinds of numbers are the same, and only an index in the rows grows beyond that.
         let other = Returning::new(state.clone(), None, lookup).and_then(|it| it.in_bincode);

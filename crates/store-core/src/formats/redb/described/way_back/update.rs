@@ -406,10 +406,7 @@ impl<'u> Update<'u> {
             // A new store has no such row either, so its program copes with that.
             return Ok(None);
         }
-        let term_of_mark = record.fields.get(&Role::PurgedTerm);
-        if term_of_mark.is_some_and(|field| !field.is_unknown())
-            && term_of_mark == record.fields.get(&Role::Purged)
-        {
+        if record.has_unordered_mark() {
             return Err(
                 "the order of its index and its term is unknown; correct `purged` and `purged_term`",
             );
