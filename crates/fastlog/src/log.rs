@@ -101,6 +101,16 @@ impl FastLog {
         Ok(number)
     }
 
+    /// A number for the new group `id`. The group exists once a batch has named it, and that batch may
+    /// also give the group its first state.
+    ///
+    /// # Errors
+    /// `Refused` if the group exists.
+    #[doc(hidden)]
+    pub fn reserve_group(&self, id: &GroupId) -> Result<GroupNo, Error> {
+        self.core.reserve_group(id)
+    }
+
     /// The number of a group. Creates the group if it does not exist.
     ///
     /// # Errors
@@ -139,6 +149,19 @@ impl FastLog {
     /// `Poisoned`.
     pub fn submit(&self, batch: Batch) -> Result<Ticket, Error> {
         let receipt = self.core.submit(batch)?;
+        Ok(Ticket::new(&self.core, receipt))
+    }
+
+    /// Like [`FastLog::submit`], for a caller that submits many batches before it waits. The batch is
+    /// flushed when somebody waits for a queued batch, with any other flush, or when the queue fills up.
+    /// Otherwise it is flushed 500 ms after the newest held batch, and at the latest after 5 s. The
+    /// [`Promise`] limits its age only once somebody waits for it.
+    ///
+    /// # Errors
+    /// As [`FastLog::submit`].
+    #[doc(hidden)]
+    pub fn submit_held(&self, batch: Batch) -> Result<Ticket, Error> {
+        let receipt = self.core.submit_held(batch)?;
         Ok(Ticket::new(&self.core, receipt))
     }
 
@@ -339,6 +362,16 @@ impl FastLog {
     /// `Poisoned`, also by an earlier purge; `Closed`.
     pub fn purge_in_background(&self) -> Result<(), Error> {
         self.core.request_purge()
+    }
+
+    /// Like [`FastLog::purge_in_background`], once the batches that are accepted now are written. An
+    /// earlier purge would flush them, and would have to be repeated for each further compaction.
+    ///
+    /// # Errors
+    /// As [`FastLog::purge_in_background`].
+    #[doc(hidden)]
+    pub fn purge_after_flush(&self) -> Result<(), Error> {
+        self.core.request_purge_after_flush()
     }
 
     /// The error of the last purge, whichever thread ran it; `None` if it succeeded.

@@ -28,7 +28,7 @@
 //! | `ticket` | The caller's handle to an operation |
 //! | `core` | Takes the lock, waits, and makes the disk calls. `core/purge` frees space |
 //! | `state` | The data under the lock, and the rules that involve several of its parts |
-//! | `queue` | The batches that wait for a flush, and when that flush is due |
+//! | `queue` | The batches that wait for a flush, and when that flush is due. `hold` delays it for a caller that submits many batches |
 //! | `pending` | The state of each group after all accepted batches, against which new ones are checked |
 //! | `progress` | How far the operations have got, and which have failed |
 //! | `waiters` | The threads and callbacks that wait for operations (`watchers`), and how they share a sync (`group_commit`, `callback_commit`) |
@@ -42,6 +42,7 @@ mod chore;
 pub(crate) mod core;
 mod disk_space;
 mod group_commit;
+mod hold;
 pub(crate) mod open;
 mod pending;
 mod progress;

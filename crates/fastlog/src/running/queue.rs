@@ -11,6 +11,7 @@ use crate::files::syncs::IDLE_AFTER;
 use crate::format::{REUSABLE_BYTES_MAX, Settings, keep_for_reuse};
 use crate::options::Options;
 use crate::policy::{Ack, Durability, Flush, Promise};
+use crate::running::hold::Hold;
 use crate::running::waiters::Role;
 use crate::support::monotonic_clock::MonotonicClock;
 use crate::support::watermarks::OpNo;
@@ -127,6 +128,8 @@ pub(super) struct Queue {
     pub(super) oldest_accepted_at: Duration,
     /// Whether the queue must be flushed without delay, unless it holds only riders.
     is_urgent: bool,
+    /// Whether the flush waits for further batches, even if it is urgent.
+    pub(super) hold: Hold,
     /// After a flush whose batches were put back, the background thread waits until this time.
     pub(super) retry_at: Duration,
     /// With memory first, the most bytes that were ever acknowledged and not written.
@@ -146,6 +149,7 @@ impl Queue {
             in_flight: Amount::default(),
             oldest_accepted_at: Duration::ZERO,
             is_urgent: false,
+            hold: Hold::Undecided,
             retry_at: Duration::ZERO,
             peak_bytes: 0,
             reusable: Vec::new(),
@@ -212,6 +216,7 @@ impl Queue {
     /// rider, it is an ordinary batch from now on.
     #[inline]
     pub(super) fn record_waiter(&mut self, op: OpNo, mark: Ack) {
+        self.hold = Hold::Released;
         if self.rules.follows_load && mark > Ack::Accepted {
             self.is_urgent = true;
         }
@@ -241,9 +246,23 @@ impl Queue {
         self.without_sync > 0 && self.without_sync == self.ordinary_batches()
     }
 
+    /// Whether the flush of the queue waits for further batches.
+    pub(super) fn is_held(&self) -> bool {
+        self.hold.end().is_some()
+    }
+
     /// When to flush: zero means now, and `None` means that the queue is empty. The time may be in
     /// the past.
     pub(super) fn flush_due(&self) -> Option<Duration> {
+        let due = self.flush_due_without_hold()?;
+        match self.hold.end() {
+            // Beyond this size the disk should work while the caller fills the other half of the queue.
+            Some(end) if self.queued.bytes < self.rules.bytes_max / 2 => Some(due.max(end)),
+            _ => Some(due),
+        }
+    }
+
+    fn flush_due_without_hold(&self) -> Option<Duration> {
         if self.batches.is_empty() {
             return None;
         }
@@ -263,6 +282,7 @@ impl Queue {
     pub(super) fn take(&mut self) -> Vec<Accepted> {
         self.in_flight = std::mem::take(&mut self.queued);
         self.is_urgent = false;
+        self.hold = Hold::Undecided;
         self.riders = 0;
         self.without_sync = 0;
         let mut empty = Vec::new();
@@ -289,6 +309,7 @@ impl Queue {
         self.batches.splice(..0, batches);
         self.end_flush();
         self.is_urgent = true;
+        self.hold = Hold::Released;
         self.retry_at = now.saturating_add(RETRY_AFTER);
     }
 

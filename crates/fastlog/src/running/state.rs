@@ -22,6 +22,7 @@ use crate::running::callback_commit::{CallbackCommit, PreviousBatch};
 use crate::running::chore::ChoreThreads;
 use crate::running::disk_space::{DiskSpace, FixedSizes};
 use crate::running::group_commit::GroupCommit;
+use crate::running::hold::Hold;
 use crate::running::open::Opened;
 use crate::running::pending::{Context, PendingGroups};
 use crate::running::progress::{Failure, Progress};
@@ -48,6 +49,8 @@ pub(super) enum Submission {
     Blocking,
     /// The caller gets a ticket, and may never wait.
     WithTicket,
+    /// Like `WithTicket`, and the batch causes no flush for a while; see [`Hold`].
+    Held,
 }
 
 /// What a caller needs to wait for the batch that it has submitted.
@@ -68,6 +71,8 @@ pub(super) struct Purging {
     pub(super) thread: Option<ThreadId>,
     /// Whether the log's own thread is to purge.
     pub(super) is_wanted: bool,
+    /// Until this operation is written, each flush requests a purge.
+    pub(super) wanted_after: Option<OpNo>,
     /// The error of the last purge.
     pub(super) error: Option<Error>,
     /// The last operation with a ticket that removes entries; see [`State::purge_must_flush`].
@@ -205,7 +210,7 @@ impl State {
 
         let is_memory_first = self.promise.is_memory_first();
         let only_moves_commits = !checked.changes_more_than_commits && !batch.is_empty();
-        let rides = only_moves_commits && submission == Submission::WithTicket;
+        let rides = only_moves_commits && submission != Submission::Blocking;
         let mut amount = Amount::of(batch);
         if rides {
             // Riders must not take the room of entries in the queue. Their bytes limit them.
@@ -235,6 +240,11 @@ impl State {
         self.queue.push(accepted, amount, &mut self.clock);
         if !rides {
             self.count_for_callback_commit(batch, op);
+        }
+        if submission == Submission::Held {
+            self.queue.hold.add(self.clock.now());
+        } else if !rides {
+            self.queue.hold = Hold::Released;
         }
 
         if ack > self.promise.ack {
@@ -341,11 +351,11 @@ impl State {
 
     /// Whether a purge must flush first. This is so in two cases: the caller of the purge may have
     /// submitted a compaction that is not visible yet, or batches are queued and no other thread is
-    /// about to flush them.
+    /// about to flush them. Held batches stay in the queue, unless the purge has something to write.
     pub(super) fn purge_must_flush(&self) -> bool {
         let has_unseen_removal = self.purging.submitted_removal > self.last_visible();
         let nobody_flushes = self.writer.is_some() && !self.waiters.has_submitters();
-        has_unseen_removal || (nobody_flushes && !self.queue.is_empty())
+        has_unseen_removal || (nobody_flushes && !self.queue.is_empty() && !self.queue.is_held())
     }
 
     /// Takes all queued batches to flush them.

@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::format::GroupNo;
 use crate::policy::Ack;
 use crate::running::chore::Chore;
+use crate::running::hold::Hold;
 use crate::running::state::{Receipt, State, Submission};
 use crate::running::waiters::Role;
 use crate::tables::batch::Batch;
@@ -25,8 +26,22 @@ struct QueueHold<'c> {
 
 impl Core {
     /// Accepts a batch for which the caller gets a ticket.
-    pub(crate) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Receipt, Error> {
-        let (state, receipt) = self.accept(&mut batch, Submission::WithTicket)?;
+    pub(crate) fn submit(self: &Arc<Self>, batch: Batch) -> Result<Receipt, Error> {
+        self.submit_as(batch, Submission::WithTicket)
+    }
+
+    /// Like [`Core::submit`], but the batch causes no flush for a while.
+    pub(crate) fn submit_held(self: &Arc<Self>, batch: Batch) -> Result<Receipt, Error> {
+        self.submit_as(batch, Submission::Held)
+    }
+
+    #[inline(always)]
+    fn submit_as(
+        self: &Arc<Self>,
+        mut batch: Batch,
+        submission: Submission,
+    ) -> Result<Receipt, Error> {
+        let (state, receipt) = self.accept(&mut batch, submission)?;
         self.finish_submit(state, &batch, &receipt);
         Ok(receipt)
     }
@@ -119,6 +134,9 @@ impl Core {
     fn make_room_in_background(&self, state: &mut State, batch: &Batch) -> Result<(), Error> {
         // The caller will try again, and should not have to wait out the flush interval.
         state.queue.hurry();
+        if state.queue.is_held() {
+            state.queue.hold = Hold::Released;
+        }
         self.wake_thread(state, Chore::Flush);
         let flush_may_suffice = state.fits_on_disk(batch) || state.must_wait_to_check_size(batch);
         if flush_may_suffice {

@@ -77,14 +77,14 @@ impl Core {
         let mut state = self.state();
         let now = state.clock.now();
         let is_due = self.is_due(&state, Chore::Sync, now);
-        let has_only_riders = state.queue.has_only_riders();
+        let is_flush_delayed = state.queue.has_only_riders() || state.queue.is_held();
         drop(state);
         self.check_files(now).map_err(|error| self.notify_failure(error))?;
         if is_due {
             self.sync_written()?;
         }
-        if has_only_riders {
-            // Their flush would make the sync point outdated at once.
+        if is_flush_delayed {
+            // That flush would make the sync point outdated at once.
             self.syncs.check()?;
             return Ok(None);
         }

@@ -204,6 +204,9 @@ impl Core {
         if outcome.has_requested_spare {
             self.wake_thread(state, Chore::Space);
         }
+        if result.is_ok() {
+            self.start_delayed_purge(state);
+        }
         result
     }
 

@@ -133,11 +133,38 @@ impl Core {
     pub(crate) fn request_purge(&self) -> Result<(), Error> {
         let mut state = self.state();
         self.check_open(&state)?;
+        self.want_purge(&mut state);
+        Ok(())
+    }
+
+    /// Like [`Core::request_purge`], once all accepted batches are written.
+    pub(crate) fn request_purge_after_flush(&self) -> Result<(), Error> {
+        let mut state = self.state();
+        self.check_open(&state)?;
+        let marks = state.progress.marks;
+        if marks.written < marks.accepted {
+            state.purging.wanted_after = Some(marks.accepted);
+        } else {
+            self.want_purge(&mut state);
+        }
+        Ok(())
+    }
+
+    /// Requests the purge that has waited for a flush, if there is one.
+    #[inline(always)]
+    pub(super) fn start_delayed_purge(&self, state: &mut State) {
+        let Some(op) = state.purging.wanted_after else { return };
+        if op <= state.progress.marks.written {
+            state.purging.wanted_after = None;
+        }
+        self.want_purge(state);
+    }
+
+    fn want_purge(&self, state: &mut State) {
         if !state.chore_threads.are_stopping {
             state.purging.is_wanted = true;
         }
-        self.wake_thread(&mut state, Chore::Space);
-        Ok(())
+        self.wake_thread(state, Chore::Space);
     }
 
     /// The error of the last purge, if it has failed.
