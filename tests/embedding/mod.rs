@@ -13,6 +13,7 @@ mod import;
 mod interrupted_import;
 mod keys;
 mod libraries;
+mod many_groups;
 mod own_raft;
 mod own_records;
 mod own_snapshot;

@@ -82,6 +82,8 @@ pub(crate) struct Settings {
     pub(crate) has_own_store: bool,
     /// The number of groups, while they are being copied from the program's own store.
     pub(crate) imported_groups: Option<usize>,
+    /// Whether an import is filling this log, which is then of no use before it is closed.
+    pub(crate) is_unfinished_copy: bool,
 }
 
 impl<A: Adapter> Builder<A> {
@@ -112,6 +114,7 @@ impl<A: Adapter> Builder<A> {
             no_logs: Vec::new(),
             has_own_store: false,
             imported_groups: None,
+            is_unfinished_copy: false,
         };
         Builder { settings, adapter: PhantomData }
     }

@@ -23,11 +23,18 @@ pub struct Group {
     log: Arc<Log>,
     number: GroupNo,
     records: Arc<Records>,
+    /// The state of a group that the log does not have yet, while its first batch is being built.
+    draft: Option<Arc<LogState>>,
 }
 
 impl Group {
     pub(crate) fn new(log: Arc<Log>, number: GroupNo, records: Arc<Records>) -> Group {
-        Group { log, number, records }
+        Group { log, number, records, draft: None }
+    }
+
+    /// A handle that only serves to build the batch which creates the group with this `state`.
+    pub(crate) fn draft(&self, state: LogState) -> Group {
+        Group { draft: Some(Arc::new(state)), ..self.clone() }
     }
 
     /// The log that the group is in.
@@ -35,13 +42,14 @@ impl Group {
         self.log.engine()
     }
 
-    /// Lets a thread of the log free the space of removed entries, and returns at once.
+    /// Lets a thread of the log free the space of removed entries once their removal is written, and returns
+    /// at once.
     ///
     /// # Errors
     /// Only if the log has stopped, because a Raft library stops its node at any error. The next purge
     /// may find room, and damage may be that of another group: see [`FastLog::purge_error`].
     pub fn free_space(&self) -> Result<(), Error> {
-        Ok(self.engine().purge_in_background()?)
+        Ok(self.engine().purge_after_flush()?)
     }
 
     /// The group's number in that log.
@@ -61,7 +69,7 @@ impl Group {
 
     /// The state, with every submitted batch in it.
     pub fn state(&self) -> LogState {
-        self.engine().state(self.number).unwrap_or_default()
+        self.known_state().unwrap_or_default()
     }
 
     /// The indexes of the entries. Unlike [`Group::state`], this copies no keys.
@@ -74,6 +82,9 @@ impl Group {
     /// Like [`Group::state`]. A group that was removed must not look like one that has never voted.
     #[doc(hidden)]
     pub fn known_state(&self) -> Result<LogState, Error> {
+        if let Some(draft) = &self.draft {
+            return Ok(LogState::clone(draft));
+        }
         Ok(self.engine().state(self.number).ok_or(Refusal::UnknownGroup { group: self.number })?)
     }
 

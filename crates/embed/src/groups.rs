@@ -5,8 +5,9 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use crate::log::Log;
-use crate::{Adapter, Error};
-use raftlog_fastlog::Counters;
+use crate::{Adapter, Error, Persisting};
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{Batch, Counters};
 use raftlog_model::GroupId;
 use raftlog_store_core::formats::embedded::RedbPlace;
 
@@ -76,16 +77,38 @@ impl<A: Adapter> Groups<A> {
         let log = Arc::clone(&self.log);
         let name = name.to_owned();
         A::run(move || {
-            let id = GroupId::named(&name);
-            if log.engine().group(&GroupId::Unnamed).is_some() {
-                let next = "This is the log of a single group: use `open` instead of `open_groups`";
-                return Err(log.groups_error("only groups with names", next));
-            }
-            if log.engine().group(&id).is_some() {
-                return Err(log.groups_error(&format!("no group {name:?} yet"), "Open it instead"));
-            }
-            log.create(&id).map(A::from)
+            let (group, creation) = log.submit_create(&id_of_new_group(&log, &name)?)?;
+            creation.wait()?;
+            Ok(A::from(group))
         })
+    }
+
+    /// Like [`Groups::create`], but does not wait for the disk, so that many groups can share a sync. The
+    /// group can be used at once.
+    ///
+    /// # Errors
+    /// As [`Groups::create`].
+    pub fn submit_create(&self, name: &str) -> A::Outcome<(A, Persisting)> {
+        let log = Arc::clone(&self.log);
+        let name = name.to_owned();
+        A::run(move || {
+            let (group, creation) = log.submit_create(&id_of_new_group(&log, &name)?)?;
+            Ok((A::from(group), creation))
+        })
+    }
+
+    /// Like [`Groups::submit_create`]. `fill` adds the group's first state to the batch that creates the
+    /// group, and returns the stage that the batch must reach. It must not keep or submit to its store.
+    #[doc(hidden)]
+    pub fn submit_create_with(
+        &self,
+        name: &str,
+        fill: impl FnOnce(&A, &mut Batch) -> Result<Ack, Error>,
+    ) -> Result<(A, Persisting), Error> {
+        let id = id_of_new_group(&self.log, name)?;
+        let (group, creation) =
+            self.log.submit_create_with(&id, |draft, batch| fill(&A::from(draft), batch))?;
+        Ok((A::from(group), creation))
     }
 
     /// Removes a group with its vote and its entries, and frees their space. Do this only after the
@@ -97,7 +120,18 @@ impl<A: Adapter> Groups<A> {
     pub fn remove(&self, name: &str) -> A::Outcome<()> {
         let log = Arc::clone(&self.log);
         let name = name.to_owned();
-        A::run(move || log.remove(log.number_of(&name)?))
+        A::run(move || log.submit_remove(log.number_of(&name)?)?.wait())
+    }
+
+    /// Like [`Groups::remove`], but does not wait for the disk, so that many groups can share a sync. The
+    /// name is free at once.
+    ///
+    /// # Errors
+    /// `Groups` if there is none with this name; `Log` if the log has failed.
+    pub fn submit_remove(&self, name: &str) -> A::Outcome<Persisting> {
+        let log = Arc::clone(&self.log);
+        let name = name.to_owned();
+        A::run(move || log.submit_remove(log.number_of(&name)?))
     }
 
     /// Makes everything durable, and closes the log for all its groups. Dropping the last handle does
@@ -119,4 +153,17 @@ impl<A: Adapter> Groups<A> {
     pub fn purge_error(&self) -> Option<Error> {
         self.log.engine().purge_error().map(Error::from)
     }
+}
+
+/// Refuses a `name` that cannot be given to a new group of `log`.
+fn id_of_new_group(log: &Log, name: &str) -> Result<GroupId, Error> {
+    let id = GroupId::named(name);
+    if log.engine().group(&GroupId::Unnamed).is_some() {
+        let next = "This is the log of a single group: use `open` instead of `open_groups`";
+        return Err(log.groups_error("only groups with names", next));
+    }
+    if log.engine().group(&id).is_some() {
+        return Err(log.groups_error(&format!("no group {name:?} yet"), "Open it instead"));
+    }
+    Ok(id)
 }

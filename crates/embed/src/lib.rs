@@ -10,7 +10,8 @@
 //! | `open_group.rs` | whether the program can run on a group |
 //! | `resume.rs` | whether a leader resumes after a restart, or must win an election |
 //! | `group.rs`, `records.rs` | how entries, the vote, the commit index and the purge mark are stored |
-//! | `log.rs` | what a clean close records |
+//! | `log.rs` | how a group is created and removed, and what a clean close records |
+//! | `persisting.rs`, `purge_rounds.rs` | how the writes of many groups share a sync |
 
 #![doc(hidden)]
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
@@ -27,7 +28,9 @@ mod lost_records;
 mod neighbours;
 mod node_record;
 mod open_group;
+mod persisting;
 mod program;
+mod purge_rounds;
 mod purged_members;
 mod records;
 mod resume;
@@ -38,6 +41,9 @@ pub use group::Group;
 pub use groups::Groups;
 #[doc(hidden)]
 pub use import::{Export, Import, Progress, RowDigest, Work};
+pub use persisting::Persisting;
 pub use program::{Adapter, Program};
 #[doc(hidden)]
 pub use program::{Types, Value};
+#[doc(hidden)]
+pub use purge_rounds::AnnouncedPurge;

@@ -5,19 +5,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::builder::Settings;
+use crate::open_group::Checked;
+use crate::purge_rounds::PurgeRounds;
 use crate::records::Records;
 use crate::resume::{Anchor, ResumeRule, Witness};
-use crate::{Error, Group, node_record, open_group};
+use crate::{Error, Group, Persisting, node_record, open_group};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
-use raftlog_fastlog::{Batch, FastLog};
+use raftlog_fastlog::{Batch, FastLog, Refusal, Ticket};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::formats::embedded::{NodeRecord, Record};
 
 /// How many names of groups an error lists.
 const LISTED_MAX: usize = 10;
 
-/// A group that has passed the checks of [`open_group::open`].
+/// A group that has passed the checks of [`open_group::check`].
 struct OpenGroup {
     id: GroupId,
     records: Arc<Records>,
@@ -33,6 +35,7 @@ pub(crate) struct Log {
     pub(crate) settings: Settings,
     pub(crate) witness: Option<Witness>,
     open_groups: Mutex<OpenGroups>,
+    pub(crate) purge_rounds: Arc<PurgeRounds>,
     /// What every group records about the node's files. An export leaves the stored record as it is.
     node_record: OnceLock<NodeRecord>,
     anchor: Option<Anchor>,
@@ -64,6 +67,7 @@ impl Log {
             settings,
             witness,
             open_groups: Mutex::default(),
+            purge_rounds: Arc::default(),
             node_record: OnceLock::new(),
             anchor,
             detects_copy: AtomicBool::new(false),
@@ -138,16 +142,42 @@ impl Log {
     /// The group of a program that has only one. It is created in a new log.
     pub(crate) fn only_group(self: &Arc<Log>) -> Result<Group, Error> {
         match self.engine.groups().as_slice() {
-            [] => self.create(&GroupId::Unnamed),
+            [] => {
+                let (group, creation) = self.submit_create(&GroupId::Unnamed)?;
+                creation.wait()?;
+                Ok(group)
+            }
             [(id, number)] => self.open_group(id, *number),
             _ => Err(self.groups_error("one group", "Choose one, with `open_groups`")),
         }
     }
 
-    pub(crate) fn create(self: &Arc<Log>, id: &GroupId) -> Result<Group, Error> {
-        let LogState { schema, note, .. } = &self.new_group;
-        let number = self.engine.create_group_with(id, schema.as_deref(), note)?;
-        self.open_group(id, number)
+    /// Creates an empty group.
+    pub(crate) fn submit_create(
+        self: &Arc<Log>,
+        id: &GroupId,
+    ) -> Result<(Group, Persisting), Error> {
+        self.submit_create_with(id, |group, _| Ok(group.append_mark()))
+    }
+
+    /// Creates a group with one batch, so that a crash leaves all of it or nothing. `fill` adds the first state
+    /// to that batch, and returns the stage that the batch must reach.
+    pub(crate) fn submit_create_with(
+        self: &Arc<Log>,
+        id: &GroupId,
+        fill: impl FnOnce(Group, &mut Batch) -> Result<Ack, Error>,
+    ) -> Result<(Group, Persisting), Error> {
+        let number = self.engine.reserve_group(id)?;
+        let Checked { records, state, mut changes } = open_group::check(self, id, number)?;
+        let records = Arc::new(records);
+        let group = Group::new(Arc::clone(self), number, Arc::clone(&records));
+        let mark = fill(group.draft(state), &mut changes)?;
+        // Another thread must not open the group between its creation and its registration.
+        let mut open_groups = self.open_groups();
+        let ticket = self.engine.submit_held(changes)?;
+        let creation = group.add_awaited_write(ticket, mark);
+        self.register(&mut open_groups, OpenGroup { id: id.clone(), records })?;
+        Ok((group, creation))
     }
 
     /// A handle for a group. The first call for a group checks it with the program's types.
@@ -156,26 +186,56 @@ impl Log {
         id: &GroupId,
         number: GroupNo,
     ) -> Result<Group, Error> {
+        let (group, changes) = self.submit_open(id, number)?;
+        // A kill would otherwise leave a log that is neither closed nor has a restart vote.
+        if let Some(changes) = changes {
+            changes.wait_for(Ack::Written)?;
+        }
+        Ok(group)
+    }
+
+    /// Like [`Log::open_group`], but the caller must wait until the changes to the group are written.
+    pub(crate) fn submit_open(
+        self: &Arc<Log>,
+        id: &GroupId,
+        number: GroupNo,
+    ) -> Result<(Group, Option<Ticket>), Error> {
         let mut open_groups = self.open_groups();
-        let records = match open_groups.get(&number) {
-            Some(group) => Arc::clone(&group.records),
-            None => Arc::new(open_group::open(self, id, number)?),
-        };
+        if let Some(open) = open_groups.get(&number) {
+            return Ok((Group::new(Arc::clone(self), number, Arc::clone(&open.records)), None));
+        }
+        // Another thread may have removed the group since its number was looked up.
+        if self.engine.group(id) != Some(number) {
+            return Err(Refusal::UnknownGroup { group: number }.into());
+        }
+        let Checked { records, changes, .. } = open_group::check(self, id, number)?;
+        let records = Arc::new(records);
+        let group = Group::new(Arc::clone(self), number, Arc::clone(&records));
+        let ticket =
+            if changes.is_empty() { None } else { Some(self.engine.submit_held(changes)?) };
+        self.register(&mut open_groups, OpenGroup { id: id.clone(), records })?;
+        Ok((group, ticket))
+    }
+
+    /// Adds a group that has passed its checks to the `open_groups`.
+    fn register(&self, open_groups: &mut OpenGroups, group: OpenGroup) -> Result<(), Error> {
         let is_first_group = open_groups.is_empty();
         if is_first_group && let Some(record) = self.node_record.get() {
             node_record::write(&self.engine, record, self.settings.imported_groups.is_some())?;
         }
-        open_groups.insert(number, OpenGroup { id: id.clone(), records: Arc::clone(&records) });
-        Ok(Group::new(Arc::clone(self), number, records))
+        open_groups.insert(group.records.number, group);
+        Ok(())
     }
 
-    /// Removes a group durably, and lets a thread of the log free its space.
-    pub(crate) fn remove(&self, number: GroupNo) -> Result<(), Error> {
+    /// Removes a group, and lets a thread of the log free its space once the removal is written.
+    pub(crate) fn submit_remove(&self, number: GroupNo) -> Result<Persisting, Error> {
         let mut batch = Batch::new();
         batch.remove_group(number);
-        self.engine.submit(batch)?.wait_for(Ack::Durable)?;
-        self.open_groups().remove(&number);
-        Ok(self.engine.purge_in_background()?)
+        let mut open_groups = self.open_groups();
+        let ticket = self.engine.submit_held(batch)?;
+        open_groups.remove(&number);
+        self.engine.purge_after_flush()?;
+        Ok(Persisting { writes: vec![(Arc::new(ticket), Ack::Durable)] })
     }
 
     /// The error for a log that has other groups than the program has `expected`.
@@ -227,7 +287,8 @@ impl Log {
         }
         self.resume_rule(records).end_run(&mut batch, id, &state)?;
         if !batch.is_empty() {
-            self.engine.submit(batch)?;
+            // Closing the engine writes the batches of all groups together.
+            self.engine.submit_held(batch)?;
         }
         Ok(())
     }

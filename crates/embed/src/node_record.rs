@@ -117,7 +117,7 @@ pub(crate) fn write(
         if state.note != stored {
             let mut batch = Batch::new();
             batch.name_group(number, &id, state.schema.as_deref(), &state.note)?;
-            last_write = Some(engine.submit(batch)?);
+            last_write = Some(engine.submit_held(batch)?);
         }
     }
     // No sync is needed: the log keeps its order, so the record is durable before any later entry.

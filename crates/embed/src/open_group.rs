@@ -1,5 +1,5 @@
 //! Opens a group in four steps: read its stored state, check that state with the program's types, decide
-//! about the vote, and write the changes.
+//! about the vote, and put the changes into a batch.
 //!
 //! Earlier releases, conversions and crashes leave a group in many forms. These steps bring it into the one
 //! form that a running node reads without any guess. They work on a copy of the state in memory, so nothing
@@ -17,19 +17,28 @@ use crate::records::{RecordKeys, Records};
 use crate::resume::Evidence;
 use crate::{Error, guessed_codec};
 use raftlog_fastlog::format::GroupNo;
-use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog, REDB_LAYOUT_KEY};
 use raftlog_model::{GroupId, IndexRange, LogState, StableValue};
 use raftlog_store_core::formats::embedded::{GroupLayout, USE_IMPORT_FROM};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
 
-/// Checks a group of `log`, and returns its records.
-pub(crate) fn open(log: &Log, id: &GroupId, number: GroupNo) -> Result<Records, Error> {
+/// A group that has passed the checks.
+pub(crate) struct Checked {
+    pub(crate) records: Records,
+    /// The state that the group has after `changes`.
+    pub(crate) state: LogState,
+    /// Must be submitted before any other batch of the group. It needs no sync, because the log keeps its
+    /// order: the batch is durable before anything that the node does with the group.
+    pub(crate) changes: Batch,
+}
+
+/// Checks a group of `log`. If the log does not have the group, the changes create it.
+pub(crate) fn check(log: &Log, id: &GroupId, number: GroupNo) -> Result<Checked, Error> {
     let mut group = Opening::read_stored_state(log, number)?;
     let records = group.check_with_program_types()?;
     group.decide_vote(&records)?;
-    group.write_changes(id)?;
-    Ok(records)
+    let changes = group.changes(id)?;
+    Ok(Checked { records, state: group.state, changes })
 }
 
 /// A group while it is being opened.
@@ -38,6 +47,8 @@ struct Opening<'l> {
     settings: &'l Settings,
     engine: &'l FastLog,
     number: GroupNo,
+    /// Whether the log does not have the group yet. `stored` is then the state of every new group.
+    is_new: bool,
     /// The state that the log has for the group, without the layout file.
     stored: LogState,
     /// The text of the layout file that the log records for the group.
@@ -55,7 +66,9 @@ impl<'l> Opening<'l> {
     fn read_stored_state(log: &'l Log, number: GroupNo) -> Result<Opening<'l>, Error> {
         let settings = &log.settings;
         let engine = log.engine();
-        let mut stored = engine.state(number).unwrap_or_default();
+        let existing = engine.state(number);
+        let is_new = existing.is_none();
+        let mut stored = existing.unwrap_or_else(|| log.new_group().clone());
         // The checks must not take the layout file for one of the program's records.
         let stored_layout_file = stored.stable.remove(REDB_LAYOUT_KEY);
 
@@ -84,6 +97,7 @@ impl<'l> Opening<'l> {
             settings,
             engine,
             number,
+            is_new,
             stored,
             stored_layout_file,
             state,
@@ -145,16 +159,12 @@ impl<'l> Opening<'l> {
         rule.begin_run(&mut self.state, witness)
     }
 
-    /// The fourth step: writes the differences between the stored state and the new one, as one batch.
-    ///
-    /// The batch needs no sync. The log keeps its order, so the batch is durable before anything that the node
-    /// does with the group. It is written at once, because a kill would otherwise leave a log that is neither
-    /// closed nor has a restart vote.
-    fn write_changes(mut self, id: &GroupId) -> Result<(), Error> {
+    /// The fourth step: the differences between the stored state and the new one, as one batch.
+    fn changes(&mut self, id: &GroupId) -> Result<Batch, Error> {
         self.add_new_layout_file();
-        let Opening { stored, state, number, .. } = &self;
+        let Opening { stored, state, number, .. } = &*self;
         let mut batch = Batch::new();
-        if state.schema != stored.schema || state.note != stored.note {
+        if self.is_new || state.schema != stored.schema || state.note != stored.note {
             batch.name_group(*number, id, state.schema.as_deref(), &state.note)?;
         }
         if state.hard != stored.hard {
@@ -170,10 +180,7 @@ impl<'l> Opening<'l> {
                 batch.set_stable(*number, key, value)?;
             }
         }
-        if !batch.is_empty() {
-            self.engine.submit(batch)?.wait_for(Ack::Written)?;
-        }
-        Ok(())
+        Ok(batch)
     }
 
     /// Records the layout file that the program has given for its rollback, unless the log has the same one.

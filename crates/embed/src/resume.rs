@@ -340,7 +340,7 @@ pub(crate) fn mark_crash(engine: &FastLog) -> Result<(), Error> {
         if may_be_of_openraft(&state) && !state.stable.contains_key(RestartVote::KEY) {
             let mut batch = Batch::new();
             batch.set_stable(number, RestartVote::KEY, &mark)?;
-            engine.submit(batch)?;
+            engine.submit_held(batch)?;
         }
     }
     Ok(())

@@ -24,7 +24,7 @@ pub mod v0_10;
 pub mod v0_9;
 
 pub use codec::*;
-pub use raftlog_embed::{Adapter, Builder, Error, Groups};
+pub use raftlog_embed::{Adapter, Builder, Error, Groups, Persisting};
 #[doc(no_inline)]
 pub use raftlog_fastlog::policy::{Durability, Flush};
 #[doc(no_inline)]

@@ -158,6 +158,7 @@ impl<T: Types, K: Codec> Store<T, K> {
     /// Submits `batch`, waits until it has reached `mark`, and tells the witness. The node may then act on it.
     async fn write(&self, batch: Batch, mark: Ack) -> Result<Ticket, Error> {
         let ticket = self.submit(batch).await?;
+        let mark = self.group.stage_to_await(mark);
         if mark > Ack::Accepted {
             ticket.reaching(mark).await?;
         }
@@ -277,6 +278,7 @@ impl<T: Types, K: Codec> Store<T, K> {
     }
 
     pub(crate) async fn purge(&self, last: &T::LogId) -> Result<(), Error> {
+        let announced = self.group.announce_purge();
         let purge_mark = self.storable(last, id_value::<T, K>)?;
         let index = purge_mark.id.index;
         // If the log lacks that entry, a snapshot was installed, and only the state machine has its membership.
@@ -289,8 +291,11 @@ impl<T: Types, K: Codec> Store<T, K> {
         }
         let mut batch = Batch::new();
         self.group.save_purged(&mut batch, &purge_mark, members)?;
-        let written = self.submit(batch).await?.reaching(Ack::Written);
-        written.await?;
+        let ticket = match announced {
+            Some(purge) => self.off_runtime(|group| group.submit_purge(batch, purge)).await?,
+            None => self.submit(batch).await?,
+        };
+        ticket.reaching(Ack::Written).await?;
         self.group.free_space()
     }
 }

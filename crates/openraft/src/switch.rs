@@ -81,14 +81,14 @@ where
         let mut progress = import.progress();
         let mut logs = open(source.to_owned()).await.map_err(failed(source, "open the store"))?;
         let ids: Vec<GroupId> = logs.iter().map(|(id, _)| id.clone()).collect();
-        let copies = || {
+        let copies = |step| {
             let (import, ids) = (Arc::clone(&import), ids.clone());
-            unblock(move || import.copies(&ids))
+            unblock(move || import.copies(step, &ids))
         };
         let mut digests = BTreeMap::new();
         // The copy is opened again for the comparison, so that it answers from its files.
         for &work in import.work().steps() {
-            let mut stores = copies().await?;
+            let mut stores = copies(work).await?;
             for ((id, log), store) in logs.iter_mut().zip(&mut stores) {
                 let group = store.group().clone();
                 let own = Side::<T, S>::read(log, source).await?;

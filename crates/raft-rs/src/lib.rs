@@ -2,6 +2,7 @@
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 
 mod beside;
+mod create;
 mod own_snapshot;
 mod read;
 mod switch;
@@ -14,7 +15,8 @@ use std::sync::Arc;
 use protobuf::Message;
 use raft::eraftpb::{Entry, HardState, Snapshot};
 
-pub use raftlog_embed::{Adapter, Builder, Error, Groups};
+pub use create::CreateWithSnapshot;
+pub use raftlog_embed::{Adapter, Builder, Error, Groups, Persisting};
 use raftlog_embed::{Group, Program};
 #[doc(no_inline)]
 pub use raftlog_fastlog::policy::{Durability, Flush};
@@ -25,7 +27,6 @@ use raftlog_model::{LogId, LogIndex, Term};
 use raftlog_store_core::codec::{Flavor, ValueCodec, raft_hard_state};
 pub use raftlog_store_core::formats::embedded::Record;
 pub use switch::{Switch, WritableStorage};
-pub use write::Persisting;
 
 /// See [`LogStore::with_snapshots`].
 type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
@@ -94,12 +95,6 @@ impl LogStore {
 impl fmt::Debug for LogStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LogStore").finish_non_exhaustive()
-    }
-}
-
-impl fmt::Debug for Persisting {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Persisting").finish_non_exhaustive()
     }
 }
 

@@ -195,7 +195,8 @@ fn add_snapshot(to: &LogStore, batch: &mut Batch, snapshot: &OwnSnapshot) -> Res
     to.group.set_record(batch, Record::Snapshot, &to.encoded(snapshot)?)
 }
 
-/// Returns the digest of the copied entries. `snapshot` is the store's last answer.
+/// Returns the digest of the copied entries. `snapshot` is the store's last answer. No write to `to` waits
+/// for a sync, so the caller must close it.
 fn copy_in(
     (from, path): (&impl Storage, &Path),
     snapshot: &mut OwnSnapshot,
@@ -222,7 +223,6 @@ fn copy_in(
         previous.replace(submitted?).map(|ticket| ticket.wait_for(Ack::Written)).transpose()?;
         entries = next?;
     }
-    previous.map(|ticket| ticket.wait_for(Ack::Written)).transpose()?;
     // The store may have finished loading its snapshot meanwhile.
     if snapshot.found().is_none() {
         *snapshot = OwnSnapshot::of(from).map_err(failed(path, "read the snapshot"))?;
@@ -457,7 +457,7 @@ fn import<S: Storage, E: Display>(
         let mut without_snapshot = Vec::new();
         // The copy is opened again for the comparison, so that it answers from its files.
         for &work in import.work().steps() {
-            let copies = import.copies(&ids)?;
+            let copies = import.copies(work, &ids)?;
             for (((id, log), copy), snapshot) in logs.iter().zip(&copies).zip(&mut snapshots) {
                 progress.begin(work, id);
                 if work == Work::Copy {
@@ -475,6 +475,7 @@ fn import<S: Storage, E: Display>(
                     without_snapshot.push(id);
                 }
             }
+            // This is the only sync of the copied data, and the copy must not be published without it.
             copies.into_iter().next().map(LogStore::close).transpose()?;
         }
         // A store that builds its snapshots on demand looks the same, so this is no refusal.

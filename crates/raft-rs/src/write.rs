@@ -1,47 +1,15 @@
-//! Writes what raft-rs hands out.
-
-use std::sync::Arc;
+//! Writes what raft-rs hands out. Each write has a function `submit_NAME`, and `NAME` only adds the wait.
 
 use protobuf::Message;
 use raft::Ready;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 
-use crate::{Error, LogStore, log_id};
+use crate::{Error, LogStore, Persisting, log_id};
 use raftlog_fastlog::policy::Ack;
-use raftlog_fastlog::{AppliedAndSynced, Batch, Refusal, Ticket};
+use raftlog_fastlog::{AppliedAndSynced, Batch, Refusal};
 use raftlog_model::{IndexRange, LogIndex, SharedBytes, SnapshotNote};
 use raftlog_store_core::codec::raft_hard_state;
 use raftlog_store_core::formats::embedded::Record;
-
-/// A `Ready` that the log has accepted. raft-rs can read it, but it may not be durable yet.
-///
-/// It is done only when all earlier ones of its group are, so they may be awaited in any order.
-#[must_use = "wait for it before you send the persisted messages of the Ready"]
-pub struct Persisting(Vec<(Arc<Ticket>, Ack)>);
-
-impl Persisting {
-    /// Waits until this `Ready` and all earlier ones are durable. A commit index needs no sync.
-    ///
-    /// # Errors
-    /// If the write or the sync fails. The log must then be opened again.
-    pub fn wait(self) -> Result<(), Error> {
-        for (ticket, mark) in self.0 {
-            ticket.wait_for(mark)?;
-        }
-        Ok(())
-    }
-
-    /// Like [`Persisting::wait`], for any async runtime.
-    ///
-    /// # Errors
-    /// As [`Persisting::wait`].
-    pub async fn done(self) -> Result<(), Error> {
-        for (ticket, mark) in self.0 {
-            ticket.reaching(mark).await?;
-        }
-        Ok(())
-    }
-}
 
 impl LogStore {
     pub(crate) fn encoded(&self, message: &impl Message) -> Result<Vec<u8>, Error> {
@@ -89,13 +57,11 @@ impl LogStore {
             let mark_of_hard_state = self.add_hard_state(&mut batch, hard_state)?;
             mark = mark.max(Some(mark_of_hard_state));
         }
-        if batch.is_empty() {
+        match mark {
+            Some(mark) if !batch.is_empty() => group.submit(batch, mark),
             // The messages of this `Ready` may repeat what an earlier one has promised.
-            return Ok(Persisting(group.writes_to_await(None)));
+            _ => Ok(group.earlier_writes()),
         }
-        let ticket = group.engine().submit(batch)?;
-        let write = mark.map(|mark| (ticket, mark));
-        Ok(Persisting(group.writes_to_await(write)))
     }
 
     /// raft-rs hands out a snapshot only if it replaces the whole log and the members.
@@ -133,7 +99,15 @@ impl LogStore {
     /// # Errors
     /// As [`LogStore::persist`].
     pub fn append(&self, entries: &[Entry]) -> Result<(), Error> {
-        self.submit_parts(None, entries, None)?.wait()
+        self.submit_append(entries)?.wait()
+    }
+
+    /// Like [`LogStore::append`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// As [`LogStore::submit`].
+    pub fn submit_append(&self, entries: &[Entry]) -> Result<Persisting, Error> {
+        self.submit_parts(None, entries, None)
     }
 
     /// Replaces the HardState. Waits for a sync if the term or the vote is new.
@@ -141,7 +115,15 @@ impl LogStore {
     /// # Errors
     /// If the write or the sync fails.
     pub fn set_hardstate(&self, hard: &HardState) -> Result<(), Error> {
-        self.submit_parts(None, &[], Some(hard))?.wait()
+        self.submit_set_hardstate(hard)?.wait()
+    }
+
+    /// Like [`LogStore::set_hardstate`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// If the log has failed.
+    pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
+        self.submit_parts(None, &[], Some(hard))
     }
 
     /// Replaces the whole log and the members with a snapshot that a leader has sent, and waits until
@@ -150,6 +132,25 @@ impl LogStore {
     /// # Errors
     /// If the log begins after the snapshot, or the write or the sync fails.
     pub fn apply_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
+        self.submit_apply_snapshot(snapshot)?.wait()
+    }
+
+    /// Like [`LogStore::apply_snapshot`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// If the log begins after the snapshot, or has failed.
+    pub fn submit_apply_snapshot(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
+        let mut batch = Batch::new();
+        let mark = self.add_applied_snapshot(&mut batch, snapshot)?;
+        self.group.submit(batch, mark)
+    }
+
+    /// Adds `snapshot` and the HardState that follows from it. Returns the stage that the batch must reach.
+    pub(crate) fn add_applied_snapshot(
+        &self,
+        batch: &mut Batch,
+        snapshot: &Snapshot,
+    ) -> Result<Ack, Error> {
         let metadata = snapshot.get_metadata();
         let index = LogIndex(metadata.index);
         let compacted = LogIndex(self.base().0);
@@ -159,7 +160,9 @@ impl LogStore {
         let mut hard = self.hard_state()?;
         hard.term = hard.term.max(metadata.term);
         hard.commit = metadata.index;
-        self.submit_parts(Some(snapshot), &[], Some(&hard))?.wait()
+        self.add_installed_snapshot(batch, snapshot)?;
+        self.add_hard_state(batch, &hard)?;
+        Ok(Ack::Durable)
     }
 
     /// Raises the commit index, as a `LightReady` asks. It is handed to the operating system at once, and
@@ -168,13 +171,21 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn set_commit(&self, index: u64) -> Result<(), Error> {
+        self.submit_set_commit(index)?.wait()
+    }
+
+    /// Like [`LogStore::set_commit`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// If the log has failed.
+    pub fn submit_set_commit(&self, index: u64) -> Result<Persisting, Error> {
         let commit = Some(LogIndex(index));
-        if commit > self.group.state().hard.commit {
-            let mut batch = Batch::new();
-            self.group.set_commit(&mut batch, commit)?;
-            self.group.engine().submit(batch)?.wait_for(self.group.commit_mark())?;
+        if commit <= self.group.state().hard.commit {
+            return Ok(self.group.earlier_writes());
         }
-        Ok(())
+        let mut batch = Batch::new();
+        self.group.set_commit(&mut batch, commit)?;
+        self.group.submit(batch, self.group.commit_mark())
     }
 
     /// Stores the members, at the first start and after `apply_conf_change`. Waits until they are
@@ -183,9 +194,17 @@ impl LogStore {
     /// # Errors
     /// If the write or the sync fails.
     pub fn set_conf_state(&self, members: &ConfState) -> Result<(), Error> {
+        self.submit_set_conf_state(members)?.wait()
+    }
+
+    /// Like [`LogStore::set_conf_state`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// If the log has failed.
+    pub fn submit_set_conf_state(&self, members: &ConfState) -> Result<Persisting, Error> {
         let mut batch = Batch::new();
         self.group.set_record(&mut batch, Record::Members, &self.encoded(members)?)?;
-        Ok(self.group.engine().submit(batch)?.wait_for(Ack::Durable)?)
+        self.group.submit(batch, Ack::Durable)
     }
 
     /// Replaces the entries through the index of `snapshot` with it, and frees their space. Nodes that
@@ -194,17 +213,35 @@ impl LogStore {
     /// # Errors
     /// If the entry at that index has another term, or the write or the sync fails.
     pub fn compact(&self, snapshot: &Snapshot) -> Result<(), Error> {
-        let mut batch = Batch::new();
+        self.submit_compact(snapshot)?.wait()
+    }
+
+    /// Like [`LogStore::compact`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// If the entry at the snapshot's index has another term, or the log has failed.
+    pub fn submit_compact(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
         let index = snapshot.get_metadata().index;
-        if index >= self.base().0 {
-            self.add_marker(&mut batch, snapshot)?;
-            // `save_snapshot` may have stored a newer one, on which a later compaction relies.
-            if index >= self.newest_snapshot_index()? {
-                self.set_snapshot(&mut batch, snapshot)?;
-            }
-            self.group.engine().submit(batch)?.wait_for(Ack::Durable)?;
+        if index < self.base().0 {
+            return self.submit_compaction(None);
         }
-        self.group.free_space()
+        let mut batch = Batch::new();
+        self.add_marker(&mut batch, snapshot)?;
+        // `save_snapshot` may have stored a newer one, on which a later compaction relies.
+        if index >= self.newest_snapshot_index()? {
+            self.set_snapshot(&mut batch, snapshot)?;
+        }
+        self.submit_compaction(Some(batch))
+    }
+
+    /// Submits the `batch` of a compaction, if there is anything to compact, and lets the log free the space.
+    fn submit_compaction(&self, batch: Option<Batch>) -> Result<Persisting, Error> {
+        let compaction = match batch {
+            Some(batch) => self.group.submit(batch, Ack::Durable)?,
+            None => self.group.earlier_writes(),
+        };
+        self.group.free_space()?;
+        Ok(compaction)
     }
 
     /// Stores the snapshot that nodes get from now on, and keeps all entries. Does nothing if the log has
@@ -213,17 +250,25 @@ impl LogStore {
     /// # Errors
     /// If the log ends before the snapshot, or the write or the sync fails.
     pub fn save_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
+        self.submit_save_snapshot(snapshot)?.wait()
+    }
+
+    /// Like [`LogStore::save_snapshot`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// If the log ends before the snapshot, or has failed.
+    pub fn submit_save_snapshot(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
         let index = LogIndex(snapshot.get_metadata().index);
         let last = self.group.bounds().map_or(LogIndex(self.base().0), IndexRange::last);
         if index > last {
             return Err(Refusal::BeyondEnd { index, last }.into());
         }
-        let mut batch = Batch::new();
-        if snapshot.get_metadata().index >= self.newest_snapshot_index()? {
-            self.set_snapshot(&mut batch, snapshot)?;
-            self.group.engine().submit(batch)?.wait_for(Ack::Durable)?;
+        if index.0 < self.newest_snapshot_index()? {
+            return Ok(self.group.earlier_writes());
         }
-        Ok(())
+        let mut batch = Batch::new();
+        self.set_snapshot(&mut batch, snapshot)?;
+        self.group.submit(batch, Ack::Durable)
     }
 
     fn newest_snapshot_index(&self) -> Result<u64, Error> {
@@ -242,20 +287,28 @@ impl LogStore {
     /// # Errors
     /// If the log ends before `first - 1`, or the write or the sync fails.
     pub fn compact_before(&self, first: u64) -> Result<(), Error> {
+        self.submit_compact_before(first)?.wait()
+    }
+
+    /// Like [`LogStore::compact_before`], but does not wait for the disk.
+    ///
+    /// # Errors
+    /// If the log ends before `first - 1`, or has failed.
+    pub fn submit_compact_before(&self, first: u64) -> Result<Persisting, Error> {
         let group = &self.group;
         let last = LogIndex(first.saturating_sub(1));
-        if last.0 > self.base().0 {
-            let mut batch = Batch::new();
-            // The engine refuses an index that it does not have.
-            let term = group.engine().term(group.number(), last).unwrap_or_default();
-            batch.compact(group.number(), log_id(last.0, term.0), AppliedAndSynced::through(last));
-            // raft-rs does not start with a commit index before its log.
-            if group.state().hard.commit < Some(last) {
-                group.set_commit(&mut batch, Some(last))?;
-            }
-            group.engine().submit(batch)?.wait_for(Ack::Durable)?;
+        if last.0 <= self.base().0 {
+            return self.submit_compaction(None);
         }
-        group.free_space()
+        let mut batch = Batch::new();
+        // The engine refuses an index that it does not have.
+        let term = group.engine().term(group.number(), last).unwrap_or_default();
+        batch.compact(group.number(), log_id(last.0, term.0), AppliedAndSynced::through(last));
+        // raft-rs does not start with a commit index before its log.
+        if group.state().hard.commit < Some(last) {
+            group.set_commit(&mut batch, Some(last))?;
+        }
+        self.submit_compaction(Some(batch))
     }
 
     /// Removes the entries through the index of `snapshot`, unless the log begins after that index.

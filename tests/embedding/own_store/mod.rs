@@ -1,9 +1,9 @@
 //! `import_from` and `export_to`. `tests/helpers/own-stores` runs the same application on other databases.
 
-mod application;
+pub(super) mod application;
 mod guards;
 mod power_cuts;
-mod stores;
+pub(super) mod stores;
 
 use std::fs;
 use std::ops::Range;

@@ -4,10 +4,11 @@
 use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
+use crate::purge_rounds::PurgeRounds;
 use crate::purged_members::MembershipPlaces;
 use crate::records::{Readability, Records};
 use crate::resume::ResumeRule;
-use crate::{Error, Group, Value};
+use crate::{Error, Group, Persisting, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::{IoError, LogId, LogIndex, LogState};
@@ -26,16 +27,42 @@ impl Group {
         if self.log.settings.syncs_commits { Ack::Durable } else { Ack::Written }
     }
 
-    /// Adds `write` to the writes of this group that must each reach a stage, and returns them all. Whoever
-    /// waits for these has also waited for every write that was added earlier.
-    pub fn writes_to_await(&self, write: Option<(Ticket, Ack)>) -> Vec<(Arc<Ticket>, Ack)> {
+    /// The stage for which a write that needs `mark` must wait. No node acts on the copy of an import before
+    /// it is closed, which syncs it.
+    pub fn stage_to_await(&self, mark: Ack) -> Ack {
+        if self.log.settings.is_unfinished_copy { Ack::Accepted } else { mark }
+    }
+
+    /// Submits `batch`, which must reach `mark` before the node acts on it.
+    pub fn submit(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
+        // A single group has nobody to share a sync with, so its write may as well begin.
+        let ticket = if self.log.is_shared() {
+            self.engine().submit_held(batch)?
+        } else {
+            self.engine().submit(batch)?
+        };
+        Ok(self.add_awaited_write(ticket, mark))
+    }
+
+    /// Adds a write to those of this group that must each reach a stage, and returns them all.
+    pub(crate) fn add_awaited_write(&self, ticket: Ticket, mark: Ack) -> Persisting {
+        let mark = self.stage_to_await(mark);
         let mut awaited = self.records.awaited_writes();
-        if let Some((ticket, stage)) = write {
-            // Writes reach each stage in order, so this write stands for all that need no later stage.
-            awaited.retain(|(_, earlier_stage)| *earlier_stage > stage);
-            awaited.push((Arc::new(ticket), stage));
-        }
-        awaited.clone()
+        // Writes reach each stage in order, so this write stands for all that need no later stage.
+        awaited.retain(|(_, earlier_mark)| *earlier_mark > mark);
+        awaited.push((Arc::new(ticket), mark));
+        Persisting { writes: awaited.clone() }
+    }
+
+    /// The result of a call that has nothing to write. An earlier call may have submitted the same change, so
+    /// it is done only when the earlier writes are.
+    pub fn earlier_writes(&self) -> Persisting {
+        Persisting { writes: self.records.awaited_writes().clone() }
+    }
+
+    /// `None` if the log has a single group.
+    pub(crate) fn purge_rounds(&self) -> Option<&Arc<PurgeRounds>> {
+        if self.log.is_shared() { Some(&self.log.purge_rounds) } else { None }
     }
 
     /// Says that the entry `index`, which is about to be appended, changes the members.

@@ -15,6 +15,7 @@ use crate::import::redb_log::never_cancel;
 use crate::import::{Progress, destinations, two_logs};
 use crate::log::Log;
 use crate::{Adapter, Builder, Error, node_record};
+use raftlog_fastlog::policy::{Ack, Durability};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::api::RedbSchema;
 use raftlog_store_core::formats::embedded::GroupLayout;
@@ -146,13 +147,23 @@ pub(super) fn stores<A: Adapter>(
     creates: bool,
 ) -> Result<Option<Vec<A>>, Error> {
     let mut stores = Vec::new();
+    let mut last_change = None;
     for id in ids {
         let group = match log.engine().group(id) {
-            Some(number) => log.open_group(id, number)?,
-            None if creates => log.create(id)?,
+            Some(number) => {
+                let (group, change) = log.submit_open(id, number)?;
+                last_change = change.or(last_change);
+                group
+            }
+            // Closing the copy makes its groups durable.
+            None if creates => log.submit_create(id)?.0,
             None => return Ok(None),
         };
         stores.push(A::from(group));
+    }
+    // The log keeps its order, so one wait covers all groups.
+    if let Some(change) = last_change {
+        change.wait_for(Ack::Written)?;
     }
     if stores.len() != log.engine().groups().len() {
         return Ok(None);
@@ -234,12 +245,23 @@ impl<A: Adapter> Import<A> {
         &self.old
     }
 
-    /// Opens the copy, and returns a store for each of `ids`. Closing one of them closes all.
-    pub fn copies(&self, ids: &[GroupId]) -> Result<Vec<A>, Error> {
+    /// Opens the copy for this `step`, and returns a store for each of `ids`. The adapter must close one of
+    /// them, which closes all and syncs the copy.
+    pub fn copies(&self, step: Work, ids: &[GroupId]) -> Result<Vec<A>, Error> {
         let new = &self.settings.path;
         let path = if self.work == Work::Copy { with_suffix(new, IMPORTING) } else { new.clone() };
         let imported_groups = Some(ids.len());
-        let log = Settings { path, imported_groups, ..self.settings.clone() }.open_for_copy()?;
+        let mut settings = Settings { path, imported_groups, ..self.settings.clone() };
+        if step == Work::Copy {
+            // A crash discards the copy, so only its close has to sync.
+            settings.is_unfinished_copy = true;
+            settings.options.level = Some(Durability::Low);
+            settings.options.follow_load = true;
+        } else if self.work == Work::Copy {
+            // A log records its level, and the node must not inherit the level of the previous step.
+            settings.options.level.get_or_insert(Durability::High);
+        }
+        let log = settings.open_for_copy()?;
         if self.work == Work::Copy {
             log.keep_record(node_record::for_import(
                 &self.settings,

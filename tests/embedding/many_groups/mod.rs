@@ -1,0 +1,52 @@
+//! The writes of many groups share their syncs.
+
+mod example;
+mod imports;
+mod purges;
+mod submitted;
+
+use std::sync::Arc;
+
+use raft::prelude::{ConfState, Entry, Snapshot};
+use raftlog_raft_rs::{Adapter, Builder, Fill};
+use raftlog_vfs::sim::{Choice, ImageNo, ImageSampling, SimClock, SimFs};
+
+const LOG: &str = "/log.fastlog";
+
+/// The log has its threads, but time passes only on `clock`, so no count depends on the machine's load.
+fn builder_with<A: Adapter>(fs: &SimFs, clock: &SimClock) -> Builder<A> {
+    let builder = Builder::new(LOG).on(Arc::new(fs.clone()), Arc::new(clock.clone()));
+    builder.beside_other_logs().options(|options| options.fill = Fill::Never)
+}
+
+fn builder<A: Adapter>(fs: &SimFs) -> Builder<A> {
+    builder_with(fs, &SimClock::new())
+}
+
+/// With the profile `Drop`, this has only what was synced.
+fn after_power_cut(fs: &SimFs) -> SimFs {
+    let mut images = fs.disk().images(ImageSampling::default());
+    let mut choice = Choice::default();
+    images.choose(ImageNo(0), &mut choice);
+    SimFs::on(images.build(&choice))
+}
+
+fn names(count: usize) -> Vec<String> {
+    (0..count).map(|number| format!("{number:03}")).collect()
+}
+
+fn members() -> ConfState {
+    ConfState::from((vec![1, 2, 3], vec![]))
+}
+
+fn snapshot(index: u64) -> Snapshot {
+    let mut snapshot = Snapshot { data: b"state".to_vec().into(), ..Snapshot::default() };
+    snapshot.mut_metadata().index = index;
+    snapshot.mut_metadata().term = 5;
+    snapshot.mut_metadata().set_conf_state(members());
+    snapshot
+}
+
+fn entries(indexes: std::ops::Range<u64>) -> Vec<Entry> {
+    indexes.map(|index| Entry { index, term: 5, ..Entry::default() }).collect()
+}
