@@ -61,7 +61,7 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - name: The tag names this version
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid | sed 's/.*[#@]//')"
-      - run: cargo package --locked --workspace --exclude={kv-cluster,kvnode,raftlog-fuzz,schema-check,shelf,skipped-tests}
+      - run: cargo package --locked --workspace --exclude={kv-cluster,kvnode,pantry,raftlog-fuzz,ranges,schema-check,shelf,skipped-tests}
       - run: bash packaging/build
       - uses: actions/upload-artifact@v4
         with:
