@@ -692,7 +692,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;recover' {
             [CompletionResult]::new('--member', '--member', [CompletionResultType]::ParameterName, 'Id of the node, if its files do not record it')
             [CompletionResult]::new('--address', '--address', [CompletionResultType]::ParameterName, 'A member''s new address, or a new id with its address; repeat for each member that moves')
-            [CompletionResult]::new('--voters', '--voters', [CompletionResultType]::ParameterName, 'For an application whose logs do not record its members: how many voters the cluster had')
+            [CompletionResult]::new('--voters', '--voters', [CompletionResultType]::ParameterName, 'For an application whose logs do not record its members: how many voters the cluster, or each group, had')
             [CompletionResult]::new('--server', '--server', [CompletionResultType]::ParameterName, 'The server that the nodes belong to, if it cannot be detected from their files')
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')

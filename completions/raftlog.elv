@@ -671,7 +671,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;recover'= {
             cand --member 'Id of the node, if its files do not record it'
             cand --address 'A member''s new address, or a new id with its address; repeat for each member that moves'
-            cand --voters 'For an application whose logs do not record its members: how many voters the cluster had'
+            cand --voters 'For an application whose logs do not record its members: how many voters the cluster, or each group, had'
             cand --server 'The server that the nodes belong to, if it cannot be detected from their files'
             cand --group 'Only the group with this name'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'

@@ -1857,7 +1857,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node, if its files do not record it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l address -d 'A member\'s new address, or a new id with its address; repeat for each member that moves' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l voters -d 'For an application whose logs do not record its members: how many voters the cluster had' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l voters -d 'For an application whose logs do not record its members: how many voters the cluster, or each group, had' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l server -d 'The server that the nodes belong to, if it cannot be detected from their files' -r -f -a "dkron\t''
 consul\t''
 nomad\t''

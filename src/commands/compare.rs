@@ -312,6 +312,16 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let failures =
         failures.filter(|failure| failure.kind != Kind::NotFound || failure.advice.is_some());
     for failure in failures.filter(|failure| !matches!(failure.kind, Kind::Io | Kind::Locked)) {
+        let would_empty = failure
+            .advice
+            .as_ref()
+            .is_some_and(|advice| matches!(advice.remedy, Remedy::Rejoin(_)));
+        if would_empty && comparison.is_sharded() && comparison.lacks_majority() {
+            next.steps([Step::say(
+                "do not empty a damaged node: the groups without a quorum may need its data",
+            )]);
+            continue;
+        }
         next.steps(failure.steps_among_others());
     }
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());

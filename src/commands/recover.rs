@@ -3,6 +3,7 @@
 
 mod application;
 mod damaged;
+mod sharded;
 mod writing;
 
 use std::collections::BTreeSet;
@@ -61,7 +62,7 @@ pub struct Recover {
     /// machine at a time, list all members.
     #[arg(long, value_name = "ID=HOST:PORT", value_parser = address, value_delimiter = ',')]
     pub address: Vec<Address>,
-    /// For an application whose logs do not record its members: how many voters the cluster had
+    /// For an application whose logs do not record its members: how many voters the cluster, or each group, had
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..), hide_short_help = true)]
     pub voters: Option<u8>,
     /// The server that the nodes belong to, if it cannot be detected from their files
@@ -160,8 +161,7 @@ fn recover_from(
         return writing::copy_log(session, &nodes, arguments.loss.allowed(), answer);
     }
     if comparison.is_of_application() {
-        answer.advice = first_remedy(&nodes, Some(&comparison));
-        return Err(application::refusal(session, arguments, &comparison, &nodes));
+        return application::run(session, arguments, &comparison, &nodes, answer);
     }
     let refused = |why: &Refusal| refused(why, arguments, &nodes);
     let mut servers = nodes.iter().filter_map(Given::server).peekable();

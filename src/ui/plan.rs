@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::backup::Foreign;
-use crate::compare::nodes::Comparison;
+use crate::compare::nodes::{Comparison, ShardedRecovery};
 use crate::model::IndexRange;
 use crate::store::unused_name;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -49,6 +49,16 @@ fn text(path: impl AsRef<Path>) -> String {
 }
 
 impl ClusterPlan {
+    pub fn of_shards(recovery: &ShardedRecovery) -> ClusterPlan {
+        ClusterPlan {
+            course: "recover",
+            start: recovery.first.clone(),
+            rejoin: recovery.empty.clone(),
+            has_open_end: !recovery.without_quorum.is_empty() || !recovery.without_copy.is_empty(),
+            ..ClusterPlan::default()
+        }
+    }
+
     pub fn of(plan: &Plan) -> ClusterPlan {
         let named = |course| ClusterPlan { course, ..ClusterPlan::default() };
         match plan {

@@ -4,6 +4,7 @@ mod healthy;
 mod learners;
 mod logs;
 mod lost_commits;
+mod many_groups;
 mod members;
 mod old_leaders;
 mod plan;

@@ -386,6 +386,28 @@ fn all_groups_get_one_start_order() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn an_old_leader_of_one_shard_starts_last() {
+    let case = Case::empty();
+    let shards = [
+        Log { group: "-eu", last: 20, ..LOG },
+        Log { group: "-us", voters: &[&[2, 3, 4]], leader: 2, last: 20, ..LOG },
+        Log { group: "-za", voters: &[&[1, 3, 4]], leader: 4, last: 20, ..LOG },
+    ];
+    let write = |shard: Log| {
+        for voter in shard.voters[0] {
+            shard.write(&case, &format!("n{voter}"));
+        }
+    };
+    shards.into_iter().for_each(write);
+    case.says("compare n1 n2 n3 n4", 0, &["in 3 groups"]);
+    case.says("recover n1 n2", 3, &["start only n1 and n2,", "one at a time"]);
+    Log { last: 30, ..shards[0] }.write(&case, "n2");
+    Log { last: 30, ..shards[0] }.write(&case, "n3");
+    case.says("compare n1 n2 n3 n4", 1, &["R140", "start only n2, n3 and n4,", "then start n1,"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn restore_has_a_note_for_a_node_that_may_resume() {
     let cases = [
         (LOG, json!("info")),

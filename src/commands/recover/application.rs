@@ -1,21 +1,55 @@
-//! Says why the nodes of an application on openraft or raft-rs get no recovery.
+//! `recover` for an application on openraft or raft-rs, unless one of its nodes can stand for all.
 
 use std::path::Path;
 
 use crate::commands::compare;
-use crate::commands::recover::{Recover, refused};
-use crate::compare::nodes::{Comparison, NoRestart};
-use crate::compare::recover::Refusal;
-use crate::ui::failure::{Failure, Kind};
-use crate::ui::nodes::Given;
-use crate::ui::session::Session;
+use crate::commands::recover::{Recover, first_remedy, refused, sharded};
+use crate::compare::nodes::{Comparison, NoRecovery, NoRestart};
+use crate::compare::recover::Plan;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::nodes::{Given, Located};
+use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 
-pub(super) fn refusal(
+pub(super) fn run(
     session: &Session,
     arguments: &Recover,
     comparison: &Comparison,
     nodes: &[Given],
+    answer: &mut Answer<Located<Plan>>,
+) -> Result<()> {
+    let voters = arguments.voters.map(usize::from);
+    let blank = nodes.iter().filter(|node| is_blank(session, node));
+    let blank = Vec::from_iter(blank.map(|node| node.name.to_string_lossy().into_owned()));
+    let why = match comparison.sharded_recovery(voters, &blank) {
+        Some(Ok(recovery)) if arguments.address.is_empty() => {
+            sharded::report(&recovery, comparison, nodes, answer, session.out);
+            return Ok(());
+        }
+        Some(outcome) => outcome.err(),
+        None => comparison.why_no_restart(voters),
+    };
+    // The remedy for one node may be to empty it.
+    if !comparison.is_sharded() {
+        answer.advice = first_remedy(nodes, Some(comparison));
+    }
+    Err(refusal(session, arguments, comparison, nodes, comparison.why_no_recovery(why, voters)))
+}
+
+/// Whether the node is a directory without a log. A mistyped path is not.
+fn is_blank(session: &Session, node: &Given) -> bool {
+    let Err(failure) = &node.read else { return false };
+    failure.kind == Kind::NotFound
+        && failure.advice.is_none()
+        && session.fs.list(&node.name).is_ok()
+}
+
+fn refusal(
+    session: &Session,
+    arguments: &Recover,
+    comparison: &Comparison,
+    nodes: &[Given],
+    reason: NoRecovery,
 ) -> Box<Failure> {
     if !arguments.address.is_empty() {
         return Failure::new(
@@ -30,24 +64,22 @@ pub(super) fn refusal(
         .hint("change them through the application, once the cluster has a leader");
     }
     let steps = compare::steps_of(comparison.safe_start().or(comparison.cautious_start()));
-    let reason = comparison.why_no_restart(arguments.voters.map(usize::from));
-    let is_damaged = !comparison.obstacles.is_empty() || comparison.serious_conflict().is_some();
-    let relies_on_count =
-        comparison.outcome.cluster.groups.iter().any(|group| group.voters.is_none())
-            && arguments.voters.is_some();
-    match (reason.filter(|_| !is_damaged), comparison.node_to_keep()) {
-        (Some(why @ NoRestart::UnknownVoters), _) => {
+    match reason {
+        NoRecovery::UnknownVoters => {
             let command = session.context(Path::new("")).rerun_with("--voters COUNT");
-            let say =
-                "leave out any learner, and give the number of voters, including the lost ones";
+            let say = if comparison.is_sharded() {
+                "give the number of voters of each group, including the lost ones"
+            } else {
+                "leave out any learner, and give the number of voters, including the lost ones"
+            };
             let mut hints = vec![Step::both(say, command)];
             if !steps.is_empty() {
                 hints.push(Step::say("if these are all the voters, no recovery is needed, but the order in which they start matters"));
                 hints.extend(steps);
             }
-            Failure::new(Kind::Refused, why.to_string()).hints(hints)
+            Failure::new(Kind::Refused, NoRestart::UnknownVoters.to_string()).hints(hints)
         }
-        (Some(NoRestart::CanElect), _) if relies_on_count => {
+        NoRecovery::NotNeededIfAllVote => {
             let mut why =
                 "no recovery is needed if all these nodes are voters: leave out any learner"
                     .to_owned();
@@ -56,31 +88,43 @@ pub(super) fn refusal(
             }
             Failure::new(Kind::Refused, why).hints(steps)
         }
-        (None | Some(NoRestart::CanElect), Err(why @ Refusal::Doubtful { .. }))
-            if !steps.is_empty() =>
-        {
-            Failure::new(Kind::Refused, why.to_string()).hints(steps)
-        }
-        (Some(NoRestart::CanElect), _) if !steps.is_empty() => Failure::new(
+        NoRecovery::NeedsOnlyOrder => Failure::new(
             Kind::Refused,
             "no recovery is needed, but the order in which the nodes start matters",
         )
         .hints(steps),
-        // Without their ids, the nodes with the most recent log may include a learner.
-        (Some(why @ NoRestart::CanElect), Err(Refusal::CanLead(_))) if comparison.needs_ids() => {
-            Failure::new(Kind::Refused, why.to_string())
+        NoRecovery::DoubtWithOrder(why) => {
+            Failure::new(Kind::Refused, why.to_string()).hints(steps)
         }
-        (
-            Some(NoRestart::CanElect),
-            Err(why @ (Refusal::CanLead(_) | Refusal::Unreadable { .. })),
-        ) if nodes.len() > 1 => refused(&why, arguments, nodes),
-        (Some(NoRestart::NoEntries), _) => refused(&Refusal::NoLog, arguments, nodes),
-        (Some(why), _) => Failure::new(Kind::Refused, why.to_string()),
-        (None, Err(why)) => refused(&why, arguments, nodes),
-        (None, Ok(_)) => Failure::new(
+        NoRecovery::OfApplication(why) => {
+            Failure::new(Kind::Refused, why.to_string()).hints(steps_after(&why))
+        }
+        NoRecovery::OfAnyCluster(why) => refused(&why, arguments, nodes),
+        NoRecovery::UnusableFiles => Failure::new(
             Kind::Refused,
             "raftlog cannot plan a recovery from all of these files",
         )
         .hint("restore each backup into the directory of its node, and give only the intact nodes"),
     }
+}
+
+/// The steps that the message of `why` does not contain.
+fn steps_after(why: &NoRestart) -> Vec<Step> {
+    let keep = "keep all nodes stopped, back them up, and do not empty any of them";
+    let way_out = match why {
+        NoRestart::NoVoterWithData { .. } => {
+            "run this command again with any other node that has its data, or with a lost node restored from \
+             its backup. Otherwise only the application can force new voters on these groups"
+        }
+        NoRestart::NoSafeOrder { .. } => {
+            "run this command again with any other node that has its data. Otherwise have the application \
+             delete only the outdated replicas of these groups, which `raftlog compare -v` shows, and run it again"
+        }
+        NoRestart::UnusableNodes { .. } => {
+            "repair a damaged node, stop a running one, restore a backup into the directory of its node, and \
+             leave out a copy. A node that you leave out counts as lost, with the data that only it has"
+        }
+        _ => return Vec::new(),
+    };
+    vec![Step::say(keep), Step::say(way_out)]
 }

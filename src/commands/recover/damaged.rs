@@ -40,7 +40,12 @@ pub(super) fn follow(
             if let Some(why) = recovery.doubt_about_id() {
                 return Err(refused(&why, arguments, nodes));
             }
-            let result = carry_out(session, arguments, recovery, answer)?;
+            let mut result = carry_out(session, arguments, recovery, answer)?;
+            if let Some(comparison) = comparison {
+                result.groups_without_quorum =
+                    comparison.groups_without_quorum(arguments.voters.map(usize::from));
+                result.groups_without_copy = comparison.groups_without_copy();
+            }
             let status = comparison.map_or(ClusterStatus::Damaged, Comparison::status);
             let plan = Some(ClusterPlan::of(plan));
             answer.result =

@@ -2,6 +2,7 @@
 //! elected, and what happens to each log when the cluster starts.
 
 pub(crate) mod brief;
+mod groups;
 
 use std::collections::BTreeSet;
 
@@ -38,8 +39,12 @@ pub(crate) fn full_text(
     let with_group = cluster.groups.iter().any(|verdict| verdict.group.name().is_some());
     let mut text = table(cluster, with_group, paint);
     let has_left_out = cluster.has_left_out();
-    for verdict in &cluster.groups {
-        let mut nodes = Vec::from_iter(cluster.compared_in(&verdict.group));
+    let mut verdicts = Vec::from_iter(&cluster.groups);
+    verdicts.order_by_key(|verdict| !verdict.may_lead.is_empty() && is_one_history(verdict));
+    for verdict in verdicts {
+        let mut nodes = Vec::from_iter(
+            cluster.compared_in(&verdict.group).iter().filter(|node| node.takes_part()),
+        );
         nodes.order_by(|a, b| a.path.cmp(&b.path));
         if with_group {
             let heading = format!("group {}", words::group(&verdict.group));
@@ -86,7 +91,9 @@ fn table(cluster: &Cluster, with_group: bool, paint: Paint) -> String {
     let mut grid = Grid::new(HEADINGS.get(first_column..).unwrap_or_default());
     let compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
     let lowest_index = compared.filter_map(|node| node.first_index).min();
-    for node in &cluster.nodes {
+    for node in
+        cluster.nodes.iter().filter(|node| node.takes_part() || node.hard_state.term.is_some())
+    {
         let vote = node.hard_state.vote.as_ref();
         let mut cells = vec![
             words::group(&node.group),
@@ -99,6 +106,9 @@ fn table(cluster: &Cluster, with_group: bool, paint: Paint) -> String {
             match &node.left_out {
                 Some(left_out) => {
                     format!("LEFT OUT: {}", words::escaped_except_backslashes(&left_out.reason))
+                }
+                None if !node.takes_part() => {
+                    "not a member; its replica awaits deletion".to_owned()
                 }
                 None => agreement(node, lowest_index),
             },

@@ -17,11 +17,14 @@ mod histories;
 mod left_out;
 mod lost_commits;
 mod merge;
+mod no_recovery;
 mod objections;
 mod old_leaders;
 mod outlines;
+mod participants;
 mod procedures;
 mod quorums;
+mod shards;
 mod status;
 pub(crate) mod subject;
 mod twins;
@@ -34,11 +37,15 @@ use std::path::PathBuf;
 pub use comparison::{Comparison, Obstacles, Standing};
 #[doc(hidden)]
 pub use empty_voters::NoRestart;
+#[doc(hidden)]
+pub use no_recovery::NoRecovery;
 pub use outlines::{Untold, UntoldKind};
 #[doc(hidden)]
 pub use procedures::START_IN_ORDER;
 use schemars::JsonSchema;
 use serde::Serialize;
+#[doc(hidden)]
+pub use shards::ShardedRecovery;
 #[doc(hidden)]
 pub use status::{ClusterStatus, Concern};
 pub use subject::Compared;
@@ -48,6 +55,7 @@ use crate::compare::nodes::ahead::GroupsAhead;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
 use crate::compare::nodes::histories::{Fork, Histories};
 use crate::compare::nodes::merge::LogMerge;
+use crate::compare::nodes::shards::{Shard, Shards};
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
 use crate::compare::side_by_side::Failure;
@@ -57,7 +65,7 @@ use crate::model::remedy::{Loss, Procedure, Remedy, Wording};
 use crate::model::{
     Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
 };
-use crate::node::application::{NamedNode, identify};
+use crate::node::application::{self, NamedNode, identify};
 use crate::node::{self, NodeState, advise, is_placeholder};
 use crate::store::journal::GroupEnd;
 use crate::store::servers::questions::Objection;
@@ -187,6 +195,14 @@ pub struct NodeView {
     /// written to this log.
     #[serde(skip)]
     pub same_as: Option<String>,
+}
+
+impl NodeView {
+    /// False if the node is no member of the group, and has no log of it or only one that awaits its deletion.
+    #[doc(hidden)]
+    pub fn takes_part(&self) -> bool {
+        self.votes || self.why_not.is_some() || self.left_out.is_some()
+    }
 }
 
 /// Why a node cannot lead.
@@ -384,14 +400,25 @@ pub(crate) fn compare_nodes(
         }
         *reason = reason.take().or(found);
     }
+    // Until here, an id that is no member's has still told a node from its copy.
+    let has_replica_ids = drop_contradicted_ids(&mut contents, &left_out);
     let mut comparison = loop {
         let all = nodes.iter().zip(&contents).zip(&left_out).enumerate();
         let compared = all.filter(|(_, (_, reason))| reason.is_none());
         let (positions, compared): (Vec<usize>, Vec<ComparedNode<'_>>) = compared
             .filter_map(|(at, ((node, content), _))| {
                 let (source, content) = (node.opened.ok()?, content.as_ref()?);
-                let Entrant { path, is_live, shortened_to, .. } = *node;
-                Some((at, ComparedNode { path, source, content, is_live, shortened_to }))
+                let Entrant { path, is_live, is_backup, shortened_to, .. } = *node;
+                let node = ComparedNode {
+                    path,
+                    source,
+                    content,
+                    is_live,
+                    is_backup,
+                    has_replica_ids,
+                    shortened_to,
+                };
+                Some((at, node))
             })
             .unzip();
         if let (true, Some(error)) = (compared.is_empty(), failure.take()) {
@@ -450,18 +477,35 @@ fn identify_applications(nodes: &[Entrant<'_>], contents: &mut [Option<NodeState
     identify(&mut named);
 }
 
+/// Returns whether the replicas of a sharded cluster have other ids than their nodes.
+fn drop_contradicted_ids(contents: &mut [Option<NodeState>], left_out: &[Option<LeftOut>]) -> bool {
+    let compared = contents.iter().zip(left_out).filter(|(_, reason)| reason.is_none());
+    let states = Vec::from_iter(compared.filter_map(|(content, _)| content.as_ref()));
+    if !application::is_sharded(&states) || !application::contradicts_ids(&states) {
+        return false;
+    }
+    for state in contents.iter_mut().flatten() {
+        state.identity = None;
+    }
+    true
+}
+
 /// The reason to leave out a node that cannot be read.
 fn unreadable(reason: &str) -> LeftOut {
     LeftOut { kind: LeftOutKind::Unreadable, reason: reason.to_owned() }
 }
 
 /// A node that takes part in the comparison.
+#[derive(Clone, Copy)]
 struct ComparedNode<'s> {
     path: &'s str,
     source: Origin<'s>,
     /// What was read from its store.
     content: &'s NodeState,
     is_live: bool,
+    is_backup: bool,
+    /// Whether neither its name nor its file `node-id` shows which member it is.
+    has_replica_ids: bool,
     shortened_to: &'s [GroupEnd],
 }
 
@@ -506,6 +550,9 @@ fn compare_logs(
     let (mut joint_groups, mut objections) = (JointGroups::new(), Vec::new());
     let mut ordered_groups = Vec::new();
     let mut of_application = Vec::new();
+    let mut shards = Vec::new();
+    let is_sharded =
+        application::is_sharded(&Vec::from_iter(nodes.iter().map(|node| node.content)));
     std::thread::scope(|scope| {
         let mut ahead = GroupsAhead::start(scope, nodes, &groups);
         for group in &groups {
@@ -524,22 +571,43 @@ fn compare_logs(
             } else {
                 objections.extend(objections::of(nodes, group, &merge));
             }
-            let members = node::Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
-            let (mut views, mut verdict, joint) = judge(nodes, &members, group, merge);
+            let mut members = node::Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
+            let positions =
+                participants::of_group(nodes, group, &members, &merge.lanes, is_sharded);
+            for (position, node) in nodes.iter().enumerate() {
+                if !positions.contains(&position) {
+                    cluster.nodes.push(NodeView::outside(
+                        node,
+                        group,
+                        members.not_member_since(position),
+                    ));
+                }
+            }
+            let taking_part =
+                Vec::from_iter(positions.iter().filter_map(|at| nodes.get(*at).copied()));
+            if taking_part.len() < nodes.len() {
+                merge.keep_lanes(&positions);
+                members =
+                    node::Cluster::of_nodes(taking_part.iter().map(|node| node.content), group);
+            }
+            let (mut views, mut verdict, joint) = judge(&taking_part, &members, group, merge);
+            if members.is_application {
+                shards.push(Shard::of(nodes, &positions, &members, &views, &verdict));
+            }
             of_application.extend(members.is_application.then(|| members.clone()));
             // No order of starts helps if no node may start as it is.
             if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
-                let risk = quorums::check(nodes, &members, &mut views, &mut verdict)
-                    .or_else(|| lost_commits::check(nodes, &members, &views, &mut verdict));
+                let risk = quorums::check(&taking_part, &members, &mut views, &mut verdict)
+                    .or_else(|| lost_commits::check(&taking_part, &members, &views, &mut verdict));
                 if let Some(ordered) =
-                    old_leaders::Group::of(nodes, members, &views, &verdict, risk.as_ref())
+                    old_leaders::Group::of(&taking_part, members, &views, &verdict, risk.as_ref())
                 {
                     old_leaders::exclude_from_leaders(&ordered, &mut views, &mut verdict);
                     ordered_groups.push(ordered);
                 }
                 objections.extend(risk.map(Objection::of));
             }
-            objections.extend(changed_ids(nodes, &views).map(Objection::of));
+            objections.extend(changed_ids(&taking_part, &views).map(Objection::of));
             joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
             cluster.nodes.extend(views);
             cluster.groups.push(verdict);
@@ -548,7 +616,14 @@ fn compare_logs(
     })?;
     meter.finish(observer)?;
     old_leaders::doubt_names(&mut ordered_groups);
-    old_leaders::object(nodes, &ordered_groups, &mut objections);
+    let shards = Shards::of(nodes, shards, &ordered_groups, is_sharded);
+    let sharded = shards.as_ref().filter(|shards| shards.is_sharded);
+    if let Some(shards) = sharded {
+        old_leaders::object_separately(&ordered_groups, &mut objections);
+        shards.advise(&mut objections);
+    } else {
+        old_leaders::object(nodes, &ordered_groups, &mut objections);
+    }
     if let [only] = cluster.groups.as_slice() {
         cluster.majority_through = only.majority_through;
     }
@@ -557,7 +632,7 @@ fn compare_logs(
     let worst = first_of(ConflictKind::Impossible).or_else(|| first_of(ConflictKind::Forked));
     cluster.conflict = worst.or_else(|| conflicts().next()).cloned();
     let application = ApplicationCluster::of(nodes, of_application);
-    if let Some(application) = &application {
+    if !is_sharded && let Some(application) = &application {
         unknown_members::object(nodes, application, &cluster, &mut objections);
     }
     let mut unreadable = sides.iter().any(|side| side.unreadable);
@@ -599,6 +674,9 @@ fn compare_logs(
             findings.push(warning);
         }
     }
+    if let Some(shards) = sharded {
+        shards.keep_needed_copies(&mut findings);
+    }
     let mut outcome = Outcome { cluster, findings, unreadable };
     let wrong_data = objections.iter().flat_map(|it| it.unfit.iter().cloned()).collect();
     objections.into_iter().for_each(|objection| objections::apply(objection, &mut outcome));
@@ -624,11 +702,23 @@ fn compare_logs(
         why_separate: fork.map(|fork| fork.why.clone()),
         doubt_about_history: None,
         application,
+        shards,
+        group_counts: nodes
+            .iter()
+            .map(|node| {
+                let own = groups.iter().filter(|group| node.content.log(group).is_some());
+                (node.path.to_owned(), own.count())
+            })
+            .collect(),
         outcome,
         joint_groups,
         obstacles,
         wrong_data,
-        old_leaders: old_leaders::waiting_paths(nodes, &ordered_groups),
+        old_leaders: ordered_groups
+            .iter()
+            .flat_map(old_leaders::Group::waiting_paths)
+            .map(str::to_owned)
+            .collect(),
         untold,
         compared_state: server
             .and_then(|server| server.operation.compared_state)

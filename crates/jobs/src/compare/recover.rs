@@ -7,7 +7,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::compare::nodes::{
-    Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
+    Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView,
+    ShardedRecovery, WhyNotKind,
 };
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
 use crate::model::{Finding, Findings, IndexRange, LogIndex, Order, Server, Suffrage, Term};
@@ -352,9 +353,48 @@ pub struct Plan {
     /// The members that are none afterwards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<Server>,
+    /// Of several groups, those that have a copy, but not on a majority of their voters. They lose any write
+    /// that only the lost nodes had.
+    #[serde(default)]
+    pub groups_without_quorum: Vec<String>,
+    /// Of several groups, those of which only empty replicas are left. A group that lived only on lost nodes
+    /// cannot be listed.
+    #[serde(default)]
+    pub groups_without_copy: Vec<String>,
     /// The steps of `recovery`, each with what carries it out.
     #[serde(skip)]
     pub steps: Vec<RecoveryStep>,
+}
+
+impl Plan {
+    pub(crate) fn of(recovery: Recovery) -> Plan {
+        Plan {
+            recovery,
+            other_peers: Vec::new(),
+            removed: Vec::new(),
+            groups_without_quorum: Vec::new(),
+            groups_without_copy: Vec::new(),
+            steps: Vec::new(),
+        }
+    }
+
+    /// Every survivor is kept, and `keep` names the first.
+    pub fn of_shards(sharded: &ShardedRecovery) -> Plan {
+        let recovery = Recovery {
+            keep: sharded.first.first().cloned().unwrap_or_default(),
+            last_index: None,
+            last_term: None,
+            lost: Vec::new(),
+            missing_voters: sharded.missing_voters as u64,
+            peers: None,
+            steps: sharded.steps.clone(),
+        };
+        Plan {
+            groups_without_quorum: sharded.without_quorum.clone(),
+            groups_without_copy: sharded.without_copy.clone(),
+            ..Plan::of(recovery)
+        }
+    }
 }
 
 /// The refusal for a node that a `peers.json` would crash.
@@ -533,7 +573,7 @@ impl Survivor<'_> {
             peers,
             steps: steps.iter().map(in_words).collect(),
         };
-        Ok(Plan { recovery, other_peers, removed, steps })
+        Ok(Plan { other_peers, removed, steps, ..Plan::of(recovery) })
     }
 }
 

@@ -2,6 +2,7 @@
 //! no node id, may lack the members, and may differ in their encoding.
 
 mod names;
+mod placement;
 
 use std::collections::BTreeSet;
 
@@ -16,6 +17,7 @@ use crate::store::servers::Recovers;
 use crate::store::{Format, Recognised};
 
 pub(crate) use names::{NamedNode, identify};
+pub(crate) use placement::{contradicts_ids, is_sharded};
 
 /// The facts about an application's node that its entries do not show.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]

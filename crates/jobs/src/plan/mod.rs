@@ -171,6 +171,10 @@ impl Planner<'_> {
             return Ok(None);
         }
         let mut cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
+        // Every plan but a repair counts whole nodes as voters, and may give up some of them.
+        if cluster.is_sharded() {
+            return self.choose(cluster, observer);
+        }
         if let Some(restart) = self.restart_of_application(&cluster) {
             if restart.is_ok() {
                 let extents = self.extents(&cluster, None)?;
@@ -349,7 +353,8 @@ impl Planner<'_> {
                 repaired.map(|repaired| repaired.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
             });
             // Entries from bases may also make the other nodes repairable.
-            let is_final = !repairs.iter().any(Member::uses_bases)
+            let is_final = !cluster.is_sharded()
+                && !repairs.iter().any(Member::uses_bases)
                 && cluster.ready().len() + repairs.len() >= cluster.majority();
             cluster.members.retain(|member| is_final && member.condition == Condition::Lost);
             // The steps for a single node are those of `verify`.
@@ -435,6 +440,10 @@ impl Planner<'_> {
 }
 
 impl Cluster<'_> {
+    fn is_sharded(&self) -> bool {
+        self.comparison.is_some_and(Comparison::is_sharded)
+    }
+
     fn paths(&self, condition: Condition) -> Vec<PathBuf> {
         let members = self.members.iter().filter(|member| member.condition == condition);
         members.map(|member| member.path.clone()).collect()
@@ -477,6 +486,7 @@ impl Cluster<'_> {
         let has_unexplained_data =
             !comparison.wrong_data.is_empty() && !comparison.wrong_data.iter().any(is_damaged);
         has_two_histories
+            || comparison.is_sharded()
             || comparison.outcome.cluster.groups.len() > 1
             || comparison.refuse_separate_quorums().is_err()
             || has_unexplained_data

@@ -480,7 +480,7 @@ impl Recovery {
             peers: None,
             steps,
         };
-        recover::Plan { recovery, other_peers: Vec::new(), removed: Vec::new(), steps: Vec::new() }
+        recover::Plan::of(recovery)
     }
 
     /// How the journal records the preparation of a node.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::{
-    after_start, conflict_text, missing_voters, most_complete, possibly_missing_voters,
+    after_start, conflict_text, groups, missing_voters, most_complete, possibly_missing_voters,
     uncertain_members,
 };
 use crate::compare::nodes::{
@@ -80,6 +80,7 @@ fn meaning(comparison: &Comparison) -> String {
             format!("{} {verb} damaged{then}", list(&damaged))
         }
         Concern::NodesLeftOut => format!("{} could not be compared", list(&left_out)),
+        Concern::TooFewVoters if comparison.is_sharded() => groups::without_leader(comparison),
         Concern::TooFewVoters => {
             let may = if comparison.joint_groups.is_empty() { "are" } else { "may be" };
             format!("these nodes {may} too few to elect a leader")
@@ -104,15 +105,19 @@ fn needs_attention(comparison: &Comparison, node: &NodeView) -> bool {
     };
     comparison.outcome.findings.iter().any(is_own_warning)
         || comparison.is_missed(node)
-        || node.no_member_since.is_some()
-        || node.why_not.as_ref().is_some_and(|why| why.kind != WhyNotKind::Incomplete)
+        || (node.no_member_since.is_some() && !comparison.is_sharded())
+        || node.why_not.as_ref().is_some_and(|why| match why.kind {
+            WhyNotKind::Incomplete => false,
+            WhyNotKind::NoVote | WhyNotKind::Empty => !comparison.is_sharded(),
+            _ => true,
+        })
 }
 
 /// The verdict on `count` nodes without a problem.
 fn agreement(comparison: &Comparison, count: usize) -> String {
     let (cluster, nodes) =
         (&comparison.outcome.cluster, words::count(count as u64, "node", "nodes"));
-    let can_elect = cluster.groups.iter().all(|group| !group.may_lead.is_empty());
+    let can_elect = comparison.groups_without_leader().is_empty();
     let (common, lead) = match cluster.groups.as_slice() {
         [] => return "none of the stores contains a log".to_owned(),
         [only] => (
@@ -199,6 +204,11 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
         Severity::Info => is_relevant(it),
     });
     let mut others: Vec<&Finding> = others.collect();
+    if comparison.is_sharded() {
+        // Each group in which a replica lags may have such a note.
+        let mut codes = BTreeSet::new();
+        others.retain(|finding| finding.severity > Severity::Info || codes.insert(finding.code));
+    }
     others.order_by_key(|it| it.code != Rule::LOST_COMMIT);
     let (first, later) =
         others.split_at(others.iter().take_while(|it| it.code == Rule::LOST_COMMIT).count());
@@ -218,8 +228,14 @@ pub fn text(comparison: &Comparison, paint: Paint) -> String {
             node.left_out.as_ref().map(|it| format!("{} is left out: {}", node.path, it.reason));
         notes.extend(reason.as_deref().map(words::escaped_except_backslashes));
     }
+    let (troubled, healthy) = groups::split(comparison);
+    let described = if comparison.is_sharded() {
+        troubled.clone()
+    } else {
+        [troubled.as_slice(), &healthy].concat()
+    };
     let of_groups =
-        cluster.groups.iter().map(|group| (group, group_notes(comparison, group, &printed, paint)));
+        described.into_iter().map(|group| (group, group_notes(comparison, group, &printed, paint)));
     let mut of_groups = of_groups.filter(|(_, lines)| !lines.is_empty());
     for (verdict, lines) in of_groups.by_ref().take(GROUPS_SHOWN) {
         let group =
@@ -231,6 +247,9 @@ pub fn text(comparison: &Comparison, paint: Paint) -> String {
         (more > 0)
             .then(|| format!("(-v shows {})", words::count(more, "more group", "more groups"))),
     );
+    if comparison.is_sharded() {
+        notes.extend(groups::summary(comparison, &troubled, &healthy));
+    }
     if cluster.not_comparable.iter().any(|field| field == "kind") {
         notes.push(super::MIXED_ENCODINGS.to_owned());
     } else if cluster.not_comparable.iter().any(|field| field == "payload") {
@@ -255,7 +274,8 @@ fn group_notes(
         return String::new();
     }
     let cluster = &comparison.outcome.cluster;
-    let mut nodes = Vec::from_iter(cluster.compared_in(&verdict.group));
+    let mut nodes =
+        Vec::from_iter(cluster.compared_in(&verdict.group).iter().filter(|node| node.takes_part()));
     nodes.order_by(|a, b| a.path.cmp(&b.path));
     let group = (verdict, comparison.joint_groups.get(&verdict.group));
     let has_left_out = cluster.has_left_out();
@@ -271,8 +291,11 @@ fn group_notes(
     let is_told = |it: &&_| Some(*it) == comparison.serious_conflict();
     let conflict =
         verdict.conflict.as_ref().filter(|it| it.kind != ConflictKind::Diverged && !is_told(it));
-    text + &uncertain_members(&nodes)
-        + &conflict.map_or(String::new(), |it| conflict_text(it, paint))
+    // Replicas with ids of their own are normal there.
+    if !comparison.is_sharded() {
+        text += &uncertain_members(&nodes);
+    }
+    text + &conflict.map_or(String::new(), |it| conflict_text(it, paint))
 }
 
 /// How a node relates to the others in one group. The worst comes last.
@@ -293,15 +316,18 @@ fn relation(comparison: &Comparison, node: &NodeView) -> Relation {
     let cluster = &comparison.outcome.cluster;
     let peers = cluster.compared_in(&node.group);
     let is_hindered = node.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault);
-    let is_ahead = |it: &NodeView| it.differs_from.is_none() && it.last_index > node.last_index;
+    let is_ahead = |it: &NodeView| {
+        it.takes_part() && it.differs_from.is_none() && it.last_index > node.last_index
+    };
     match (error_of(comparison, node), node.differs_from) {
         _ if node.left_out.is_some() => Relation::LeftOut,
         _ if comparison.wrong_data.contains(&node.path) => Relation::DataDiffers,
         (Some(error), _) => Relation::Damaged(error.code),
+        _ if !node.takes_part() => Relation::Agrees,
         (_, Some(index)) => Relation::LogDiffers(index.0),
         _ if is_hindered => Relation::CannotStart,
         _ if comparison.why_separate.is_some() => Relation::Agrees,
-        _ if node.no_member_since.is_some() => Relation::NoMember,
+        _ if node.no_member_since.is_some() && !comparison.is_sharded() => Relation::NoMember,
         _ if !node.lacks.is_empty() || node.last_index.is_some() && peers.iter().any(is_ahead) => {
             Relation::Behind
         }
@@ -337,6 +363,7 @@ fn table(comparison: &Comparison, paint: Paint) -> String {
         let status = match logs().map(|it| relation(comparison, it)).max() {
             Some(Relation::Agrees) | None => agrees.to_owned(),
             Some(Relation::NothingInCommon) if is_alone => "-".to_owned(),
+            Some(Relation::NothingInCommon) if comparison.is_sharded() => agrees.to_owned(),
             Some(Relation::NothingInCommon) => "no entries in common with another node".to_owned(),
             Some(Relation::Behind) => "behind".to_owned(),
             Some(Relation::NoMember) => "NOT A MEMBER".to_owned(),
@@ -349,7 +376,14 @@ fn table(comparison: &Comparison, paint: Paint) -> String {
         };
         let path = words::escaped_except_backslashes(&node.path);
         match has_groups {
-            true => grid.row([path, words::grouped(logs().count() as u64), status]),
+            true => {
+                let count = comparison.group_counts.get(&node.path);
+                grid.row([
+                    path,
+                    words::or_dash(count.map(|count| words::grouped(*count as u64))),
+                    status,
+                ]);
+            }
             false => {
                 let last = words::or_dash(node.last_index.map(|it| words::grouped(it.0)));
                 grid.row([path, last, words::or_dash(node.last_term), status]);

@@ -5,6 +5,7 @@ use std::fmt;
 
 use crate::compare::Error;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
+use crate::compare::nodes::shards::Shards;
 use crate::compare::nodes::subject::{Compared, Entrant};
 use crate::compare::nodes::twins::twins;
 use crate::compare::nodes::{
@@ -44,6 +45,11 @@ pub struct Comparison {
     pub is_running: bool,
     /// Set if the nodes are those of an application on openraft or raft-rs.
     pub(crate) application: Option<ApplicationCluster>,
+    /// Set if that application has several groups.
+    pub(crate) shards: Option<Shards>,
+    /// For the path of each compared node, how many of the compared groups it has.
+    #[doc(hidden)]
+    pub group_counts: BTreeMap<String, usize>,
     /// What shows two histories in logs that have no entry in common.
     #[doc(hidden)]
     pub why_separate: Option<String>,
@@ -171,6 +177,9 @@ impl Comparison {
 
     /// Whether, in any group, the voters among the nodes may be too few to elect a leader.
     pub fn lacks_majority(&self) -> bool {
+        if let Some(shards) = self.sharded() {
+            return !shards.without_leader().is_empty();
+        }
         let mut groups = self.outcome.cluster.groups.iter();
         groups.any(|group| !group.is_majority_given(self.joint_groups.get(&group.group)))
     }
@@ -242,21 +251,25 @@ impl Comparison {
             LeftOutKind::Unreadable | LeftOutKind::OtherCluster => Standing::Partial,
             LeftOutKind::Copy => Standing::Doubtful,
         });
-        let has_nonmember = cluster.nodes.iter().any(|node| node.no_member_since.is_some());
+        // In a sharded cluster, replicas move all the time.
+        let has_nonmember =
+            !self.is_sharded() && cluster.nodes.iter().any(|node| node.no_member_since.is_some());
         let mut obstacles = cluster.nodes.iter().filter_map(|node| node.why_not.as_ref());
         let has_obstacle = obstacles
             .any(|why| matches!(why.kind, Fault | OtherMembers | LostVote | UnknownMember));
         // An empty `may_lead` is normal in two cases: the logs record no terms, so eligibility is
         // unknown, or all logs are empty, so any node can lead.
-        let has_no_leader = cluster.groups.iter().any(|group| {
-            let nodes = || cluster.compared_in(&group.group).iter();
-            // Without a voter list, an empty node may be no member yet.
-            let is_known = group.voters.is_some() || self.application.is_none();
-            is_known
-                && group.may_lead.is_empty()
-                && nodes().any(|node| node.last_index.is_some())
-                && nodes().all(|node| node.may_lead.is_some())
-        });
+        // For a sharded cluster, `lacks_majority` covers this.
+        let has_no_leader = !self.is_sharded()
+            && cluster.groups.iter().any(|group| {
+                let nodes = || cluster.compared_in(&group.group).iter();
+                // Without a voter list, an empty node may be no member yet.
+                let is_known = group.voters.is_some() || self.application.is_none();
+                is_known
+                    && group.may_lead.is_empty()
+                    && nodes().any(|node| node.last_index.is_some())
+                    && nodes().all(|node| node.may_lead.is_some())
+            });
         let has_warning = findings.worst() == Some(Severity::Warning);
         let is_doubtful =
             has_warning || self.lacks_majority() || has_nonmember || has_obstacle || has_no_leader;

@@ -39,15 +39,26 @@ pub enum NoRestart {
     TooManyNodes,
     #[error("the cluster needs a recovery only if some of these nodes are learners: {WRITE_IDS}")]
     UnknownIds,
-    #[error("a recovery empties whole nodes, so it needs all their groups: leave out --group")]
+    #[error("a recovery concerns whole nodes, so it needs all their groups: leave out --group")]
     OtherGroups,
     #[error("none of these nodes has any entries")]
     NoEntries,
     #[error(
-        "no voter has the most recent log of every group, so no plan is safe for all groups. Give only the node \
-         to keep, which loses the entries that only the others have"
+        "no voter has the most recent log, or can take it over: compare again with all voters that still have their data"
     )]
     NoCommonPlan,
+    #[error(
+        "no plan is safe for all groups: in {groups}, no voter has the most recent log, so empty voters cannot \
+         help{losses}"
+    )]
+    NoVoterWithData { groups: String, losses: String },
+    #[error(
+        "no plan is safe for all groups: {groups} could elect a replica that lacks entries of another survivor, \
+         and raftlog has found no start order that prevents this in all groups{losses}"
+    )]
+    NoSafeOrder { groups: String, losses: String },
+    #[error("a recovery needs intact, stopped nodes, and cannot use {nodes}{losses}")]
+    UnusableNodes { nodes: String, losses: String },
 }
 
 /// The nodes with which the cluster starts again.
@@ -228,6 +239,14 @@ impl ApplicationCluster {
                 ". If the cluster has more than these {voters} voters, pass their number to `recover` with --voters"
             );
         }
+        // Ids that count within each group hide that other nodes have other groups.
+        if self.groups.len() > 1 && given_voters + blank < voters {
+            let caution = "these steps assume that every node has every group. If another node still has its data, \
+                 do not empty it, but run this command again with that node too";
+            assumption = Some(
+                assumption.map_or(caution.to_owned(), |text| format!("{text}. Also, {caution}")),
+            );
+        }
         Ok(Restart {
             keep: self.names(&[keep]).concat(),
             end: first_group.recency(keep).unwrap_or_default(),
@@ -255,6 +274,9 @@ impl Comparison {
     /// Why the nodes of an application get no recovery, if the cluster has this many `voters`.
     #[doc(hidden)]
     pub fn why_no_restart(&self, voters: Option<usize>) -> Option<NoRestart> {
+        if self.is_sharded() || !self.obstacles.is_empty() || self.serious_conflict().is_some() {
+            return None;
+        }
         let unread = self.outcome.cluster.nodes.iter().filter(|node| self.is_missed(node)).count();
         self.application.as_ref()?.restart(voters, unread, &self.old_leaders).err()
     }

@@ -245,7 +245,14 @@ pub(super) fn are_in_different_clusters(a: &NodeState, b: &NodeState) -> bool {
         true => have_no_common_member,
         false => have_incompatible_members,
     };
-    a.logs.iter().any(|log_a| b.log(&log_a.group).is_some_and(|log_b| differ(log_a, log_b)))
+    let shared = Vec::from_iter(a.logs.iter().filter_map(|log| Some((log, b.log(&log.group)?))));
+    let differing = shared.iter().filter(|(log_a, log_b)| differ(log_a, log_b)).count();
+    let most_groups = a.logs.len().max(b.logs.len());
+    // A group may have replaced all its members since it has left one of the nodes.
+    if a.application.is_some() && most_groups > 1 && shared.len() < most_groups {
+        return differing > 1 && differing == shared.len();
+    }
+    differing > 0
 }
 
 /// Whether the memberships of two logs show that the logs belong to different clusters.

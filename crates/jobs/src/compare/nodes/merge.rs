@@ -207,6 +207,18 @@ impl<'n> LogMerge<'n> {
         }
     }
 
+    /// After the comparison, forgets all logs but those at these `positions`.
+    pub(super) fn keep_lanes(&mut self, positions: &[usize]) {
+        fn keep<T>(items: &mut Vec<T>, positions: &[usize]) {
+            let all = std::mem::take(items).into_iter().enumerate();
+            items.extend(all.filter(|(at, _)| positions.contains(at)).map(|(_, item)| item));
+        }
+        keep(&mut self.lanes, positions);
+        if let Some((_, holders)) = &mut self.higher_term_in_minority {
+            keep(holders, positions);
+        }
+    }
+
     /// Whether every node records terms.
     pub(super) fn has_terms(&self) -> bool {
         self.fields.terms

@@ -38,8 +38,10 @@ impl Suspect {
 }
 
 /// A group in which the order of the starts may matter.
-pub(super) struct Group {
-    id: GroupId,
+pub(super) struct Group<'n> {
+    pub id: GroupId,
+    /// The nodes that take part in it.
+    nodes: Vec<ComparedNode<'n>>,
     cluster: Cluster,
     /// The likely member id of each node.
     members: Vec<Option<String>>,
@@ -47,15 +49,15 @@ pub(super) struct Group {
     has_old_copy: bool,
 }
 
-impl Group {
+impl<'n> Group<'n> {
     /// `risk` is what the other checks of this group have found.
     pub(super) fn of(
-        nodes: &[ComparedNode<'_>],
+        nodes: &[ComparedNode<'n>],
         cluster: Cluster,
         views: &[NodeView],
         verdict: &GroupVerdict,
         risk: Option<&Finding>,
-    ) -> Option<Group> {
+    ) -> Option<Group<'n>> {
         let risk = risk.map(|finding| finding.code);
         let has_two_histories = verdict
             .conflict
@@ -86,18 +88,24 @@ impl Group {
         let has_old_copy = risk == Some(Rule::LOST_COMMIT)
             || suspects.iter().any(|suspect| suspect.is_shortened && suspect.is_leader.is_none())
             || (cluster.membership.is_none() && most_lack_commits(nodes, &suspects, &id));
-        Some(Group { id, cluster, members, suspects, has_old_copy })
+        Some(Group { id, nodes: nodes.to_vec(), cluster, members, suspects, has_old_copy })
     }
 
     fn waiting(&self) -> impl Iterator<Item = &Suspect> {
         self.suspects.iter().filter(|suspect| suspect.must_wait())
     }
 
-    fn is_at_risk(&self) -> bool {
+    /// The nodes with which no start order may begin.
+    pub(super) fn waiting_paths(&self) -> Vec<&'n str> {
+        paths(&self.nodes, self.waiting().map(|suspect| suspect.node))
+    }
+
+    pub(super) fn is_at_risk(&self) -> bool {
         self.waiting().any(|suspect| suspect.is_leader == Some(true) || self.has_old_copy)
     }
 
-    fn finding(&self, nodes: &[ComparedNode<'_>]) -> Option<Finding> {
+    fn finding(&self) -> Option<Finding> {
+        let nodes = &self.nodes;
         let identified = self.waiting().find(|suspect| suspect.is_leader == Some(true));
         let main = identified.or(self.waiting().next()).or(self.suspects.first())?;
         let leader = &main.leader;
@@ -145,7 +153,7 @@ fn most_lack_commits(nodes: &[ComparedNode<'_>], suspects: &[Suspect], group: &G
 }
 
 /// Hosts may be numbered otherwise than members, so names alone must not clear every node that lags.
-pub(super) fn doubt_names(groups: &mut [Group]) {
+pub(super) fn doubt_names(groups: &mut [Group<'_>]) {
     let mut suspects = groups.iter().flat_map(|group| &group.suspects);
     if suspects.any(|suspect| suspect.is_leader == Some(true)) {
         return;
@@ -159,7 +167,7 @@ pub(super) fn doubt_names(groups: &mut [Group]) {
 /// also replaces the orders of the other `objections`.
 pub(super) fn object(
     nodes: &[ComparedNode<'_>],
-    groups: &[Group],
+    groups: &[Group<'_>],
     objections: &mut Vec<Objection>,
 ) {
     let mut order = procedures::start_order(nodes, groups);
@@ -175,11 +183,22 @@ pub(super) fn object(
         }
     }
     for group in groups {
-        let Some(mut finding) = group.finding(nodes) else { continue };
+        let Some(mut finding) = group.finding() else { continue };
         if group.waiting().next().is_some() {
             finding = finding.with_remedy(order.clone());
         }
         objections.push(Objection::of(finding));
+    }
+}
+
+/// The same for groups that live on different nodes. Each gets its own order.
+pub(super) fn object_separately(groups: &[Group<'_>], objections: &mut Vec<Objection>) {
+    for group in groups {
+        let is_own =
+            |objection: &mut Objection| objection.finding.group.as_ref() == Some(&group.id);
+        let mut own = Vec::from_iter(objections.extract_if(.., is_own));
+        object(&group.nodes, std::slice::from_ref(group), &mut own);
+        objections.append(&mut own);
     }
 }
 
@@ -189,7 +208,7 @@ fn has_remedy(finding: &Finding, name: &str) -> bool {
 
 /// Takes the nodes that must wait off the list of those that the operator may start first.
 pub(super) fn exclude_from_leaders(
-    group: &Group,
+    group: &Group<'_>,
     views: &mut [NodeView],
     verdict: &mut GroupVerdict,
 ) {
@@ -201,12 +220,6 @@ pub(super) fn exclude_from_leaders(
         view.may_lead = Some(false);
         verdict.may_lead.retain(|path| *path != view.path);
     }
-}
-
-/// The nodes with which no start order may begin.
-pub(super) fn waiting_paths(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Vec<String> {
-    let waiting = groups.iter().flat_map(Group::waiting).map(|suspect| suspect.node);
-    paths(nodes, waiting).into_iter().map(str::to_owned).collect()
 }
 
 fn suspect(nodes: &[ComparedNode<'_>], position: usize, group: &GroupId) -> Option<Suspect> {
@@ -268,6 +281,9 @@ fn member_ids(
     cluster: &Cluster,
     suspects: &[Suspect],
 ) -> Vec<Option<String>> {
+    if nodes.iter().any(|node| node.has_replica_ids) {
+        return vec![None; nodes.len()];
+    }
     // Without a voter list, only the vote shows whether a file `node-id` has ids.
     let stated = Vec::from_iter(
         nodes.iter().map(|node| node.content.application.as_ref()?.stated_id.clone()),

@@ -129,7 +129,8 @@ pub(super) fn check(
     });
     let quorums = rivals.filter_map(|it| it.quorum(&electors));
     let paths: BTreeSet<&str> = quorums.flatten().map(|it| it.path).collect();
-    let (apart, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|it| paths.contains(it.path));
+    let (apart, others): (Vec<&ComparedNode<'_>>, Vec<_>) =
+        nodes.iter().partition(|it| paths.contains(it.path));
     if apart.is_empty() || others.is_empty() {
         return None;
     }

@@ -110,7 +110,7 @@ impl Comparison {
         let mut compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
         let is_known = compared.clone().all(|it| it.may_lead.is_some())
             && compared.any(|it| it.last_index.is_some());
-        is_known.then(|| cluster.groups.iter().all(|group| !group.may_lead.is_empty()))
+        is_known.then(|| self.groups_without_leader().is_empty())
     }
 
     /// Why no leader can be promised, even if the nodes could elect one among themselves.
@@ -159,6 +159,11 @@ impl Comparison {
 
     /// Whether `recover` is the next step if the missing voters are permanently lost.
     pub fn suggests_recovery(&self) -> bool {
+        if self.is_sharded() {
+            return self.lacks_majority()
+                && self.separate_quorums().is_none()
+                && self.obstacles.is_empty();
+        }
         (self.is_recovered_by_steps || self.is_of_application())
             && self.lacks_majority()
             && self.separate_quorums().is_none()

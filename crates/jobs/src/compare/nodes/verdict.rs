@@ -331,6 +331,21 @@ impl NodeView {
         }
     }
 
+    /// The row of a node that [takes no part](NodeView::takes_part) in the verdict on `group`.
+    pub(super) fn outside(
+        node: &ComparedNode<'_>,
+        group: &GroupId,
+        no_member_since: Option<LogIndex>,
+    ) -> NodeView {
+        let mut view = NodeView::of(node.path, node.content, group);
+        view.format = node.source.traits().format.as_str().to_owned();
+        view.may_lead = Some(false);
+        if node.content.log(group).is_some() {
+            view.no_member_since = no_member_since;
+        }
+        view
+    }
+
     /// The row of a node that was excluded from the comparison.
     pub(super) fn left_out(
         node: &Entrant<'_>,

@@ -16,7 +16,7 @@ const START_THE_REST: &str =
     "then start the other nodes, and send them no client requests until they follow the new leader";
 
 /// `None` if no node must wait, or if the nodes may be healthy and no order would be safe otherwise.
-pub(super) fn start_order(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Option<Remedy> {
+pub(super) fn start_order(nodes: &[ComparedNode<'_>], groups: &[Group<'_>]) -> Option<Remedy> {
     let waiting: Vec<&Suspect> = groups.iter().flat_map(Group::waiting).collect();
     let leader = &waiting.first()?.leader;
     let is_at_risk = groups.iter().any(Group::is_at_risk);
@@ -121,7 +121,7 @@ fn without_majority(waiting: &str) -> Remedy {
 }
 
 /// For committed entries that are only on non-voters, or on nodes that must wait because of another group.
-fn without_order(nodes: &[ComparedNode<'_>], groups: &[Group], waiting: &[&Suspect]) -> Remedy {
+fn without_order(nodes: &[ComparedNode<'_>], groups: &[Group<'_>], waiting: &[&Suspect]) -> Remedy {
     let steps = Procedure::new("choose-side", Loss::LaterWrites)
         .say("keep all nodes stopped, and back them up: no start order of these nodes is safe");
     if groups.len() > 1 {
@@ -140,11 +140,11 @@ fn without_order(nodes: &[ComparedNode<'_>], groups: &[Group], waiting: &[&Suspe
 }
 
 /// The nodes that can start and vote, beginning with the one that the fewest logs are ahead of.
-fn voters_by_recency(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Vec<usize> {
+fn voters_by_recency(nodes: &[ComparedNode<'_>], groups: &[Group<'_>]) -> Vec<usize> {
     let mut voters: Vec<usize> = (0..nodes.len()).collect();
     voters.retain(|node| groups.iter().any(|group| group.can_vote(nodes, *node)));
     voters.order_by_cached_key(|node| {
-        let logs_ahead = |group: &Group| {
+        let logs_ahead = |group: &Group<'_>| {
             let own = recency(nodes, *node, &group.id);
             (0..nodes.len()).filter(|other| recency(nodes, *other, &group.id) > own).count()
         };
@@ -153,7 +153,7 @@ fn voters_by_recency(nodes: &[ComparedNode<'_>], groups: &[Group]) -> Vec<usize>
     voters
 }
 
-impl Group {
+impl Group<'_> {
     fn member(&self, node: usize) -> Option<&str> {
         self.members.get(node)?.as_deref()
     }

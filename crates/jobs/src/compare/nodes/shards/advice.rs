@@ -1,0 +1,156 @@
+//! Replaces the remedies for single groups of a sharded cluster with steps that are safe for all groups.
+
+use std::collections::BTreeSet;
+
+use super::order::{Election, Goal};
+use super::{Shards, listed, listed_groups, name_of};
+use crate::compare::nodes::START_IN_ORDER;
+use crate::compare::nodes::procedures::{MEND_FIRST, mend_first};
+use crate::model::remedy::{Loss, Procedure, Remedy};
+use crate::model::{Finding, Findings, Rule};
+use crate::store::servers::questions::Objection;
+
+/// A note names at most this many groups.
+const GROUPS_NAMED_MAX: usize = 5;
+
+fn procedure_of(finding: &Finding) -> Option<&str> {
+    match finding.remedy()? {
+        Remedy::Procedure(procedure) => Some(procedure.name),
+        _ => None,
+    }
+}
+
+impl Shards {
+    pub(in crate::compare::nodes) fn advise(&self, objections: &mut Vec<Objection>) {
+        for Objection { finding, .. } in objections.iter_mut() {
+            if finding.code == Rule::SEPARATE_QUORUMS {
+                *finding = finding.clone().with_remedy(delete_replicas());
+            }
+        }
+        // The operator has asked about one group.
+        if self.groups.len() == 1 {
+            return;
+        }
+        let needs_order = |finding: &Finding| {
+            let codes = [Rule::LOST_COMMIT, Rule::RESUMING_LEADER, Rule::UNCHECKED];
+            codes.contains(&finding.code) && finding.remedy().is_some()
+        };
+        if !objections.iter().any(|objection| needs_order(&objection.finding)) {
+            let Some(note) = self.note_on_order() else { return };
+            objections.push(Objection::of(note.with_remedy(no_order())));
+        }
+        let findings = || objections.iter().map(|objection| &objection.finding);
+        let repair = findings().find(|finding| procedure_of(finding) == Some(MEND_FIRST));
+        let repair = repair.and_then(|finding| finding.remedy().cloned());
+        let is_at_risk = findings().any(|finding| needs_order(finding) && finding.is_error());
+        let mut remedy = repair.or_else(|| self.common_order());
+        if remedy.is_none() && is_at_risk {
+            remedy = Some(no_order());
+        }
+        for Objection { finding, .. } in objections {
+            if needs_order(finding) {
+                finding.advice = None;
+                *finding = finding.clone().with_remedy(remedy.clone());
+            }
+        }
+    }
+
+    /// For a risk that no group shows by itself, because it depends on ids or members that are unknown.
+    fn note_on_order(&self) -> Option<Finding> {
+        if self.nodes.iter().all(|node| node.is_copy) {
+            return None;
+        }
+        let goal = Goal::AcknowledgedEntries;
+        let nodes = self.starting_nodes(goal);
+        let may_lose = |election: &&Election<'_>| {
+            let mut copies = election.shard.replicas.iter().filter(|replica| replica.end.is_some());
+            let has_unknown_voters = election.shard.voters.is_empty();
+            election.needs_order(&nodes, goal)
+                || (has_unknown_voters && copies.any(|replica| !replica.has_commits))
+        };
+        let elections = self.elections(goal, None);
+        let at_risk = elections.iter().filter(may_lose);
+        let mut names = Vec::from_iter(at_risk.map(|election| name_of(&election.shard.id)));
+        if names.len() > GROUPS_NAMED_MAX {
+            let more = names.split_off(GROUPS_NAMED_MAX).len();
+            names.push(format!("{more} more"));
+        }
+        let found = format!(
+            "raftlog cannot rule out that {} would elect a leader that lacks the latest entries, which is \
+             possible only if a node was restored or emptied",
+            listed_groups(&names)
+        );
+        (!names.is_empty()).then(|| Finding::note(Rule::UNCHECKED, found))
+    }
+
+    /// `None` if no order is safe, or if a node cannot start.
+    fn common_order(&self) -> Option<Remedy> {
+        if !self.damaged_nodes().is_empty() {
+            return None;
+        }
+        let mut goals = [Goal::NewestLogs, Goal::AcknowledgedEntries].into_iter();
+        let order = goals.find_map(|goal| self.start_order(&self.elections(goal, None), goal))?;
+        let mut procedure = Procedure::new(START_IN_ORDER, Loss::Nothing);
+        for step in self.steps_of(&order, "") {
+            procedure = procedure.say(&step);
+        }
+        Some(procedure.into())
+    }
+
+    pub(super) fn damaged_nodes(&self) -> BTreeSet<usize> {
+        let replicas = self.groups.iter().flat_map(|group| &group.replicas);
+        replicas.filter(|replica| replica.is_damaged).map(|replica| replica.node).collect()
+    }
+
+    /// A damaged node must not rejoin empty if one of its groups has no quorum without it, or no copy as recent.
+    pub(in crate::compare::nodes) fn keep_needed_copies(&self, findings: &mut Findings) {
+        let damaged = self.damaged_nodes();
+        if damaged.is_empty() {
+            return;
+        }
+        let mut needed = BTreeSet::new();
+        for election in self.elections(Goal::Recovery, None) {
+            let replicas = &election.shard.replicas;
+            let intact = Vec::from_iter(replicas.iter().filter(|one| !damaged.contains(&one.node)));
+            let has_commits = intact.iter().any(|replica| replica.has_commits);
+            let copies = intact.iter().filter(|one| one.may_vote() && one.end.is_some()).count();
+            let voters = election.shard.voter_count().unwrap_or(replicas.len());
+            if !has_commits || copies <= voters / 2 {
+                needed.extend(
+                    replicas.iter().map(|one| one.node).filter(|node| damaged.contains(node)),
+                );
+            }
+        }
+        if needed.is_empty() {
+            return;
+        }
+        let repair = mend_first(&listed(&self.paths(needed)));
+        findings.update(|finding| {
+            if matches!(finding.remedy(), Some(Remedy::Rejoin(_))) {
+                *finding = finding.clone().with_remedy(repair.clone());
+            }
+        });
+    }
+}
+
+/// For replicas that could elect a leader of their own.
+fn delete_replicas() -> Remedy {
+    Procedure::new("start-without", Loss::OwnCopy)
+        .say("keep all nodes stopped, and back them up")
+        .say("do not empty a node, because it has other groups too")
+        .say(
+            "have the application delete only the reported replicas of the reported groups, which loses any \
+             write that only these replicas have",
+        )
+        .say("then compare again")
+        .into()
+}
+
+fn no_order() -> Remedy {
+    Procedure::new("choose-side", Loss::LaterWrites)
+        .say("keep all nodes stopped, and back them up: raftlog has found no start order that is safe for all groups")
+        .say("if a node is damaged, repair it without emptying it, and compare again")
+        .say("if the application can start its groups separately, compare each group with --group, and follow those steps")
+        .say("otherwise restore backups that were taken while all nodes were stopped, which loses every later write")
+        .into()
+}

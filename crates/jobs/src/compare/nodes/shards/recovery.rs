@@ -1,0 +1,217 @@
+//! Plans how the groups of an application get leaders again while every surviving node keeps its data.
+
+use super::order::{Election, Goal, Start};
+use super::{Role, Shard, Shards, listed, listed_groups, name_of};
+use crate::compare::nodes::{Comparison, NoRestart};
+
+/// A recovery that empties no survivor.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ShardedRecovery {
+    /// The nodes that have data.
+    pub survivors: Vec<String>,
+    /// The survivors that start first.
+    pub first: Vec<String>,
+    /// The given nodes that have no data.
+    pub empty: Vec<String>,
+    /// The most voters that any group lacks.
+    pub missing_voters: usize,
+    /// The groups that have a copy, but not on a majority of their voters.
+    pub without_quorum: Vec<String>,
+    /// The groups of which only empty replicas are left.
+    pub without_copy: Vec<String>,
+    /// What the operator does, in sentences.
+    pub steps: Vec<String>,
+}
+
+fn names<'e>(elections: impl Iterator<Item = &'e Election<'e>>) -> Vec<String> {
+    elections.map(|election| name_of(&election.shard.id)).collect()
+}
+
+impl Shards {
+    pub(super) fn without_copy(&self) -> Vec<String> {
+        let groups = self.groups.iter().filter(|group| !group.has_intact_copy());
+        groups.map(|group| name_of(&group.id)).collect()
+    }
+
+    /// The number of voters of a group whose logs do not record them.
+    fn assumed_voters(&self, stated: Option<usize>) -> Option<usize> {
+        stated.or_else(|| self.groups.iter().filter_map(Shard::voter_count).max())
+    }
+
+    fn without_quorum(&self, stated: Option<usize>) -> Vec<String> {
+        let elections = self.elections(Goal::Recovery, self.assumed_voters(stated));
+        names(elections.iter().filter(|group| group.shard.has_intact_copy() && !group.has_quorum()))
+    }
+
+    /// The sentences that end a refusal.
+    fn losses(&self, stated: Option<usize>) -> String {
+        let mut text = String::new();
+        let without_quorum = self.without_quorum(stated);
+        if !without_quorum.is_empty() {
+            text += &format!(". Without a quorum: {}", listed_groups(&without_quorum));
+        }
+        let without_copy = self.without_copy();
+        if !without_copy.is_empty() {
+            text += &format!(". Without an intact copy: {}", listed_groups(&without_copy));
+        }
+        text
+    }
+
+    fn recovery(
+        &self,
+        stated: Option<usize>,
+        blank: &[String],
+    ) -> Result<ShardedRecovery, NoRestart> {
+        let goal = Goal::Recovery;
+        if self.has_other_groups {
+            return Err(NoRestart::OtherGroups);
+        }
+        let assumed_voters = self.assumed_voters(stated).ok_or(NoRestart::UnknownVoters)?;
+        let elections = self.elections(goal, Some(assumed_voters));
+        let survivors = self.starting_nodes(goal);
+        let mut empty = self.paths((0..self.nodes.len()).filter(|node| !survivors.contains(node)));
+        empty.extend_from_slice(blank);
+        empty.sort();
+        let without_quorum = self.without_quorum(stated);
+        let without_copy = self.without_copy();
+        let lacks_nothing = |group: &Election<'_>| {
+            group.shard.is_forming || (group.lost_voters() == 0 && group.has_quorum())
+        };
+        if empty.is_empty() && without_copy.is_empty() && elections.iter().all(lacks_nothing) {
+            return Err(NoRestart::CanElect);
+        }
+
+        let stuck = names(elections.iter().filter(|group| !group.can_recover(&survivors)));
+        if !stuck.is_empty() {
+            let groups = listed_groups(&stuck);
+            return Err(NoRestart::NoVoterWithData { groups, losses: self.losses(stated) });
+        }
+        let Some(order) = self.start_order(&elections, goal) else {
+            let at_risk =
+                names(elections.iter().filter(|group| group.needs_order(&survivors, goal)));
+            let groups = listed_groups(&at_risk);
+            return Err(NoRestart::NoSafeOrder { groups, losses: self.losses(stated) });
+        };
+
+        let missing_voters = elections.iter().map(Election::lost_voters).max().unwrap_or(0);
+        let mut steps = self.precautions(assumed_voters, blank);
+        let mut order = order;
+        if missing_voters == 0 && empty.is_empty() {
+            order.later.retain(|start| *start != Start::EmptyNodes);
+        } else {
+            steps.push(
+                "give each lost node an empty directory. It keeps its id and address, must not initialise a \
+                 cluster or a group, and must create an empty replica that votes when a group contacts it"
+                    .to_owned(),
+            );
+        }
+        let mut empty_nodes = "the empty nodes".to_owned();
+        if !empty.is_empty() {
+            empty_nodes += &format!(" ({}, and any that were not given)", empty.join(", "));
+        }
+        let mut starts = self.steps_of(&order, &empty_nodes);
+        if let Some(position) = order.later.iter().position(|start| *start == Start::EmptyNodes) {
+            starts.splice(position + 1..position + 1, self.step_for_removed_replicas());
+        }
+        steps.extend(starts);
+        if !without_copy.is_empty() {
+            steps.push(format!(
+                "restore the data of {} from a backup through the application, because no leader can supply it",
+                listed_groups(&without_copy)
+            ));
+        }
+        Ok(ShardedRecovery {
+            survivors: self.paths(survivors),
+            first: self.paths(order.first),
+            empty,
+            missing_voters,
+            without_quorum,
+            without_copy,
+            steps,
+        })
+    }
+
+    fn precautions(&self, assumed_voters: usize, blank: &[String]) -> Vec<String> {
+        let mut steps = vec![
+            "if any other node still has its data, keep that data, and run this command again with that node too"
+                .to_owned(),
+        ];
+        if !blank.is_empty() {
+            steps.push(format!(
+                "there is no log in {}. If a disk is not mounted, mount it and compare again",
+                listed(blank)
+            ));
+        }
+        if self.groups.iter().any(|group| group.voters.is_empty() && group.has_intact_copy()) {
+            steps.push(format!(
+                "some groups do not record their members, so these steps assume that such a group has \
+                 {assumed_voters} voters, which include its surviving replicas. Pass another number with --voters"
+            ));
+        }
+        if self.groups.iter().any(|group| group.has_nameless_learners) {
+            steps.push(
+                "the files do not show which replicas are learners, so check that a voter has the most recent \
+                 log of each group that has no quorum"
+                    .to_owned(),
+            );
+        }
+        steps.push("back up every remaining node before you start any of them".to_owned());
+        steps
+    }
+
+    /// Such a replica does not know that it was removed, and empty nodes would vote for it.
+    fn step_for_removed_replicas(&self) -> Option<String> {
+        let has_removed = |group: &&Shard| {
+            group
+                .replicas
+                .iter()
+                .any(|replica| replica.role != Role::Voter && replica.role != Role::NonVoter)
+        };
+        let groups =
+            Vec::from_iter(self.groups.iter().filter(has_removed).map(|group| name_of(&group.id)));
+        (!groups.is_empty()).then(|| {
+            format!(
+                "let the application delete any removed replicas of {}, because empty nodes would vote for them",
+                listed_groups(&groups)
+            )
+        })
+    }
+}
+
+#[doc(hidden)]
+impl Comparison {
+    /// The groups that have a copy, but not on a majority of their voters.
+    pub fn groups_without_quorum(&self, voters: Option<usize>) -> Vec<String> {
+        self.shards.as_ref().map(|shards| shards.without_quorum(voters)).unwrap_or_default()
+    }
+
+    /// `None` unless the groups need more than one of the survivors. `voters` is their number in each group,
+    /// if the operator has stated it, and `blank` are the given directories without a log.
+    pub fn sharded_recovery(
+        &self,
+        voters: Option<usize>,
+        blank: &[String],
+    ) -> Option<Result<ShardedRecovery, NoRestart>> {
+        let shards = self.shards.as_ref()?;
+        if self.serious_conflict().is_some() || self.refuse_separate_quorums().is_err() {
+            return None;
+        }
+        if !shards.is_sharded && self.why_no_restart(voters) != Some(NoRestart::NoCommonPlan) {
+            return None;
+        }
+        let missed = self.outcome.cluster.nodes.iter().filter(|node| self.is_missed(node));
+        let mut unusable = Vec::from_iter(missed.map(|node| node.path.clone()));
+        unusable.retain(|path| !blank.contains(path));
+        unusable.extend(self.obstacles.keys().map(|(path, _)| path.clone()));
+        unusable
+            .extend(shards.nodes.iter().filter(|node| node.is_copy).map(|node| node.path.clone()));
+        unusable.sort();
+        unusable.dedup();
+        if !unusable.is_empty() {
+            let nodes = listed(&unusable);
+            return Some(Err(NoRestart::UnusableNodes { nodes, losses: shards.losses(voters) }));
+        }
+        Some(shards.recovery(voters, blank))
+    }
+}

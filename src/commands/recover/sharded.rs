@@ -1,0 +1,56 @@
+//! `recover` for an application whose groups live on different nodes: every survivor keeps its data.
+
+use crate::compare::nodes::{Comparison, ShardedRecovery};
+use crate::compare::recover::Plan;
+use crate::ui::nodes::{Given, Located};
+use crate::ui::plan::ClusterPlan;
+use crate::ui::report::{Exit, Paint, words};
+use crate::ui::session::Answer;
+use crate::ui::step::Step;
+
+pub(super) fn report(
+    recovery: &ShardedRecovery,
+    comparison: &Comparison,
+    nodes: &[Given],
+    answer: &mut Answer<Located<Plan>>,
+    paint: Paint,
+) {
+    let may_lose_writes = !recovery.without_quorum.is_empty() || !recovery.without_copy.is_empty();
+    answer.exit =
+        if may_lose_writes || !recovery.empty.is_empty() { Exit::Warnings } else { Exit::Ok };
+    answer.is_plan = true;
+    answer.text = text(recovery, paint);
+    let located = Located::new(Plan::of_shards(recovery), comparison.status(), nodes, Vec::new());
+    answer.result = Some(Located { plan: Some(ClusterPlan::of_shards(recovery)), ..located });
+}
+
+fn text(recovery: &ShardedRecovery, paint: Paint) -> String {
+    let list = |names: &[String]| words::escaped_except_backslashes(&names.join(", "));
+    let groups = |names: &[String]| words::count(names.len() as u64, "group", "groups");
+    let mut text = format!(
+        "{}  recover the cluster from all surviving nodes as follows; nothing was changed\n",
+        paint.strong("plan")
+    );
+    text += &format!("keep   {}: every survivor keeps its data\n", list(&recovery.survivors));
+    if !recovery.without_quorum.is_empty() {
+        text += &format!(
+            "lost   any writes that only the lost voters had, in {} without a quorum: {}\n",
+            groups(&recovery.without_quorum),
+            list(&recovery.without_quorum)
+        );
+    }
+    if !recovery.without_copy.is_empty() {
+        text += &format!(
+            "lost   all data of {} with no copy left: {}\n",
+            groups(&recovery.without_copy),
+            list(&recovery.without_copy)
+        );
+    }
+    text += "lost   any group that lived only on lost nodes, which these files cannot show\n";
+    let mut text = paint.folded(&text);
+    for (number, step) in (1..).zip(&recovery.steps) {
+        let label = format!("{number}. ");
+        text += &format!("{label}{}\n", Step::say(step).escaped().indented(label.len(), paint));
+    }
+    text
+}

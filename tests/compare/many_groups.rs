@@ -1,0 +1,253 @@
+//! `compare` and `recover` for a sharded cluster, in which each node has only some of the groups.
+
+use std::collections::BTreeSet;
+
+use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
+use raftlog_raft_rs::LogStore;
+use serde_json::{Value, json};
+
+use crate::support::case::Case;
+
+const REFUSED: i32 = 12;
+const ALL: &str = "n1 n2 n3 n4 n5";
+/// The index and the term at which a split creates a group.
+const SPLIT: u64 = 5;
+
+fn cluster(name: &str) -> Case {
+    Case::at("embedding/sharded-clusters").below(name)
+}
+
+/// The replicas of a group on some nodes. All their entries are committed.
+#[derive(Clone, Copy)]
+struct Replicas<'r> {
+    group: &'r str,
+    nodes: &'r [u64],
+    voters: &'r [u64],
+    /// 0 for an empty replica.
+    last: u64,
+}
+
+fn replicas<'r>(group: &'r str, nodes: &'r [u64], voters: &'r [u64], last: u64) -> Replicas<'r> {
+    Replicas { group, nodes, voters, last }
+}
+
+fn write_replica(log: &LogStore, Replicas { voters, last, .. }: Replicas<'_>) {
+    if last == 0 {
+        return;
+    }
+    let mut snapshot = Snapshot::default();
+    snapshot.mut_metadata().index = SPLIT;
+    snapshot.mut_metadata().term = SPLIT;
+    snapshot.mut_metadata().set_conf_state(ConfState::from((voters.to_vec(), Vec::new())));
+    log.apply_snapshot(&snapshot).unwrap();
+    if last > SPLIT {
+        let term = SPLIT + 1;
+        let entry = |index| Entry { index, term, data: vec![1].into(), ..Entry::default() };
+        log.append(&Vec::from_iter((SPLIT + 1..=last).map(entry))).unwrap();
+        log.set_hardstate(&HardState { term, commit: last, ..HardState::default() }).unwrap();
+    }
+}
+
+/// Five nodes that have two healthy groups, and these replicas. The nodes are `n1` to `n5`, and also `a` to `e`.
+fn generated(more: &[Replicas<'_>]) -> Case {
+    let healthy =
+        [replicas("x", &[1, 2, 3], &[1, 2, 3], 9), replicas("y", &[3, 4, 5], &[3, 4, 5], 9)];
+    let case = Case::empty();
+    for node in 1..=5 {
+        let directory = case.path(&format!("n{node}"));
+        std::fs::create_dir(&directory).unwrap();
+        let groups = LogStore::builder(directory.join("log")).open_groups().unwrap();
+        for own in healthy.iter().chain(more).filter(|replicas| replicas.nodes.contains(&node)) {
+            write_replica(&groups.create(own.group).unwrap(), *own);
+        }
+        groups.close().unwrap();
+    }
+    case.run(0, "cp -a n1 a; cp -a n2 b; cp -a n3 c; cp -a n4 d; cp -a n5 e");
+    case
+}
+
+/// The nodes that each step of a recovery starts. The empty nodes appear as `empty`.
+fn starts(report: &Value) -> Vec<String> {
+    let steps = report["result"]["steps"].as_array().unwrap().iter();
+    starts_in(steps.map(|step| step.as_str().unwrap()))
+}
+
+fn starts_in<'s>(steps: impl Iterator<Item = &'s str>) -> Vec<String> {
+    let starting =
+        steps.filter(|step| step.starts_with("start ") || step.starts_with("then start "));
+    let nodes = |step: &str| {
+        if step.contains("one at a time") {
+            return "empty".to_owned();
+        }
+        let words = step.split([' ', ',']);
+        Vec::from_iter(words.filter(|word| word.len() == 2 && ALL.contains(word))).join(" ")
+    };
+    starting.map(nodes).collect()
+}
+
+#[test]
+fn two_lost_nodes_cost_no_survivor_its_data() {
+    let case = cluster("healthy");
+    case.says("compare n1 n2 n3", 3, &["NO QUORUM", "raftlog recover n1 n2 n3"]);
+    let report = case.report(3, "recover n1 n2 n3");
+    assert_eq!(report["result"]["groups_without_quorum"], json!(["2", "3", "7", "8"]));
+    assert_eq!(report["result"]["groups_without_copy"], json!([]));
+    assert_eq!(report["result"]["plan"]["rejoin"], json!([]));
+    assert_eq!(starts(&report), ["n1 n2 n3", "empty"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn every_kind_of_sharded_cluster_gets_that_plan() {
+    for name in ["healthy", "replica-ids", "redb-tables"] {
+        let case = cluster(name);
+        case.says(&format!("recover {ALL}"), REFUSED, &["no recovery is needed"]);
+        assert_eq!(starts(&case.report(3, "recover n1 n3")), ["n1 n3", "empty"], "{name}");
+        let one_lost = case.report(0, "recover n1 n2 n3 n4");
+        assert_eq!(one_lost["result"]["groups_without_quorum"], json!([]), "{name}");
+        case.run(0, "rm -r n4/* n5/*; for n in n1 n2 n3; do raftlog summary $n > $n.summary; done");
+        let report = case.report(3, &format!("recover {ALL}"));
+        assert_eq!(starts(&report), ["n1 n2 n3", "empty"], "{name}");
+        assert_eq!(report["result"]["plan"]["rejoin"], json!(["n4", "n5"]), "{name}");
+        let summarised = case.report(3, "recover n1.summary n2.summary n3.summary");
+        let field = "groups_without_quorum";
+        assert_eq!(summarised["result"][field], report["result"][field], "{name}");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn ids_that_count_within_each_group_are_dropped() {
+    let case = cluster("replica-ids");
+    for preparation in ["true", "for n in 1 2 3 4 5; do echo $n > n$n/node-id; done"] {
+        case.run(0, preparation);
+        let report = case.report(0, &format!("compare {ALL}"));
+        assert_eq!(report["result"]["nodes"][0]["member"], Value::Null);
+    }
+    let report = cluster("healthy").report(0, &format!("compare {ALL}"));
+    assert_eq!(report["result"]["nodes"][0]["member"], "1");
+}
+
+#[test]
+fn only_the_group_in_trouble_is_named() {
+    let case = cluster("healthy");
+    let printed = case.out(&format!("compare {ALL}"));
+    let rows =
+        Vec::from_iter(printed.lines().skip(2).map(|row| Vec::from_iter(row.split_whitespace())));
+    assert_eq!(rows, ["n1", "n2", "n3", "n4", "n5"].map(|node| [node, "6", "agrees"]), "{printed}");
+    let report = case.report(0, &format!("compare {ALL}"));
+    assert!(
+        report["result"]["nodes"].as_array().unwrap().iter().all(|row| row["lacks"] == json!([]))
+    );
+
+    let lost = "../lost-group/n1 ../lost-group/n2 n3 n4 n5";
+    let printed = case.says(&format!("compare {lost}"), 3, &["group 5 cannot elect", "9 groups"]);
+    let described =
+        printed.lines().filter_map(|line| line.trim().strip_prefix("group ")?.split_once(':'));
+    assert_eq!(BTreeSet::from_iter(described.map(|(group, _)| group)), BTreeSet::from(["5"]));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn five_hundred_healthy_groups_fit_one_screen() {
+    let names = Vec::from_iter((0..500).map(|number| number.to_string()));
+    let placements: [&[u64]; 3] = [&[1, 2, 3], &[2, 4, 5], &[1, 3, 5]];
+    let mut all = Vec::new();
+    for (name, voters) in names.iter().zip(placements.iter().cycle()) {
+        all.extend([
+            replicas(name, &voters[..2], voters, 9),
+            replicas(name, &voters[2..], voters, 7),
+        ]);
+    }
+    let printed = generated(&all).says(&format!("compare {ALL}"), 0, &["502 groups"]);
+    assert!(printed.lines().count() <= 24, "{printed}");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn moves_and_splits_are_healthy() {
+    let case = generated(&[
+        replicas("moved", &[3, 4, 5], &[3, 4, 5], 20),
+        replicas("moved", &[1], &[1, 2, 3], 7),
+        replicas("moved", &[2], &[2, 3, 4, 5], 12),
+        replicas("peers", &[1, 2, 3], &[1, 2, 3], 20),
+        replicas("peers", &[5], &[5, 6, 7], 7),
+        replicas("growing", &[1, 2, 3], &[1, 2, 3, 4], 9),
+        replicas("growing", &[4], &[], 0),
+        replicas("split", &[1], &[1, 2, 3], SPLIT),
+    ]);
+    for nodes in [ALL, "a b c d e"] {
+        assert_eq!(case.report(0, &format!("compare {nodes}"))["result"]["status"], "ok");
+    }
+    // Unlike the new group, this one has had a leader.
+    let case = generated(&[replicas("lost", &[1], &[1, 2, 3], SPLIT + 1)]);
+    for nodes in [ALL, "a b c d e"] {
+        case.says(&format!("compare {nodes}"), 3, &["group lost cannot elect"]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_removed_replica_is_no_part_of_a_quorum_and_an_empty_one_is_no_copy() {
+    let case = generated(&[
+        replicas("moved", &[1], &[1, 4, 5], 20),
+        replicas("moved", &[2], &[1, 2, 4, 5], 9),
+        replicas("gone", &[2], &[], 0),
+    ]);
+    for nodes in ["n1 n2 n3", "a b c"] {
+        let result = case.report(3, &format!("recover {nodes}"))["result"].take();
+        assert_eq!(result["groups_without_quorum"], json!(["moved", "y"]));
+        assert_eq!(result["groups_without_copy"], json!(["gone"]));
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_survivor_that_empty_nodes_would_elect_starts_last() {
+    // With one empty node, n2 would be a majority of the voters that it knows.
+    let grown = [replicas("g", &[1], &[1, 2, 4, 5], 20), replicas("g", &[2], &[1, 2, 4], 9)];
+    assert_eq!(starts(&generated(&grown).report(3, "recover n1 n2 n3")), ["n1 n3", "empty", "n2"]);
+
+    let lagging = [grown[0], replicas("g", &[2], &[1, 2, 4, 5], 9)];
+    assert_eq!(starts(&generated(&lagging).report(3, "recover n1 n2 n3")), ["n1 n2 n3", "empty"]);
+
+    let reverse = [replicas("h", &[2], &[1, 2, 4, 5], 20), replicas("h", &[1], &[1, 2, 4], 9)];
+    let case = generated(&[grown, reverse].concat());
+    case.says(
+        "recover n1 n2 n3",
+        REFUSED,
+        &["no plan is safe", "Without a quorum: groups g, h and y"],
+    );
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn empty_voters_cannot_help_a_group_that_only_a_removed_replica_has() {
+    let case = generated(&[replicas("g", &[1], &[4, 5, 6], 20)]);
+    case.says("recover n1 n2 n3", REFUSED, &["in group g, no voter has"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn one_start_order_covers_all_groups_of_a_restored_node() {
+    // n3 is an old copy. In each group, another voter lags too.
+    let case = generated(&[
+        replicas("g", &[1], &[1, 2, 3], 20),
+        replicas("g", &[2, 3], &[1, 2, 3], 9),
+        replicas("h", &[2], &[2, 3, 4], 20),
+        replicas("h", &[4], &[2, 3, 4], 9),
+    ]);
+    let report = case.report(1, &format!("compare {ALL}"));
+    let steps = report["next"].as_array().unwrap().iter().filter_map(|step| step["say"].as_str());
+    assert_eq!(starts_in(steps), ["n1 n2 n4 n5", "n3"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn two_old_copies_that_could_elect_each_other_are_not_emptied() {
+    let case = generated(&[
+        replicas("g", &[3, 4, 5], &[3, 4, 5], 20),
+        replicas("g", &[1, 2], &[1, 2, 3], 9),
+    ]);
+    case.says(&format!("compare {ALL}"), 1, &["R139", "delete only the reported replicas"]);
+}
