@@ -33,6 +33,9 @@ use crate::support::{ci_or_deep, copy_tree, raftlog_in};
 const REDB: &str = "n/raft.redb";
 const FASTLOG: &str = "n/raft.redb.fastlog";
 const STATE: &str = "n/state.redb";
+const SAMPLE_MIN: u64 = 12;
+/// The share of all seeds whose outcome must be `Right`.
+const RIGHT_PERCENT_MIN: [(&str, u64); 2] = [("conversions", 65), ("rollbacks", 40)];
 
 #[derive(Debug)]
 pub enum Application {
@@ -113,19 +116,14 @@ impl Node {
 
     /// Checks the first property. Returns the exit code of `inspect --layout`.
     pub fn check_readings(&mut self) -> i32 {
-        let (code, _) = self.raftlog("verify n");
-        self.require(code != 1, "damage: verify exits with 1".to_owned());
+        self.check_verify("");
         self.check_inspect("");
         let (layout_code, layout) = self.raftlog("inspect n --layout");
         if ![0, 3].contains(&layout_code) {
             return layout_code;
         }
         fs::write(self.path("raft.layout"), &layout).unwrap();
-        let (code, _) = self.raftlog("verify n --redb-layout raft.layout");
-        self.require(
-            code != 1,
-            format!("damage: with a printed layout of exit code {layout_code}"),
-        );
+        self.check_verify("--redb-layout raft.layout");
         if layout_code != 0 {
             return layout_code;
         }
@@ -141,6 +139,23 @@ impl Node {
             }
         }
         layout_code
+    }
+
+    /// `verify` passes the node, or asks how to read it.
+    fn check_verify(&mut self, flags: &str) {
+        let arguments = Vec::from_iter(["verify", "n"].into_iter().chain(flags.split_whitespace()));
+        let (code, out, err) = raftlog_in(self.dir.path(), &arguments);
+        let text = out + &err;
+        let asks_for_layout = [10, 12].contains(&code)
+            && flags.is_empty()
+            && ["--layout", "--redb-layout", "--redb-logs-table"]
+                .iter()
+                .any(|flag| text.contains(flag));
+        let passes = [0, 3].contains(&code) || asks_for_layout;
+        self.require(
+            passes && !text.contains("panicked"),
+            format!("damage: verify {flags} exits with {code}: {text}"),
+        );
     }
 
     /// `inspect` may leave a value out, but what it shows is true.
@@ -303,7 +318,8 @@ pub fn check(seed: u64) -> ([Outcome; 2], Vec<String>) {
 fn a_conversion_does_what_it_foretold_and_changes_no_value() {
     let mut counts = [BTreeMap::new(), BTreeMap::new()];
     let mut violations = Vec::new();
-    for seed in seeds_or(ci_or_deep(12, 200)) {
+    let seeds = seeds_or(ci_or_deep(SAMPLE_MIN, 200));
+    for seed in seeds.clone() {
         let Ok((outcomes, mut found)) = catch_unwind(|| check(seed)) else {
             violations.push(format!("seed {seed}: the test has panicked"));
             continue;
@@ -316,4 +332,11 @@ fn a_conversion_does_what_it_foretold_and_changes_no_value() {
     }
     println!("conversions: {:?}\nrollbacks: {:?}", counts[0], counts[1]);
     assert!(violations.is_empty(), "{}", violations.join("\n"));
+    // Refusing everything would violate no property. A few chosen seeds may all be hard ones.
+    if seeds.start == 0 && seeds.end >= SAMPLE_MIN {
+        for (count, (changes, percent_min)) in counts.iter().zip(RIGHT_PERCENT_MIN) {
+            let right = count.get(&Outcome::Right).copied().unwrap_or(0);
+            assert!(right * 100 >= seeds.end * percent_min, "too few right {changes}: {count:?}");
+        }
+    }
 }

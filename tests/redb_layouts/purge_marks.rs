@@ -311,6 +311,22 @@ fn drawn_nodes_whose_records_have_two_readings_keep_their_values() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn drawn_nodes_whose_other_numbers_look_like_terms_or_commit_indexes_keep_their_values() {
+    let seeds = [
+        409, 676, // A counter after the vote.
+        523, 993, // A message without a commit index.
+        233, 424, // The lowest byte of a time.
+        854, // A part of the index, in a tuple.
+        604, // A byte of the leader's id.
+        684, // The kind of the entries.
+        746, // A version before the term.
+        561, // The tag of an `Option` before the term of the mark, and before the vote.
+    ];
+    check_each(seeds, |seed| assert_eq!(check(*seed).1, [""; 0]));
+}
+
+#[test]
 fn a_log_id_of_term_1_and_node_1_is_not_read_as_two_options() {
     let case = Case::empty();
     fs::copy(fixtures().join("rust-app/raft.redb"), case.path("raft.redb")).unwrap();

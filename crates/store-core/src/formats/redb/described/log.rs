@@ -330,12 +330,20 @@ impl DescribedLog {
         let mut doubts: Vec<String> =
             self.reading.doubts.iter().map(|it| it.words.clone()).collect();
         let (layout, mut count, mut terms) = (&self.reading.layout, 0u64, None::<(Term, Term)>);
-        for rows in self.found.groups.values().filter_map(|group| group.rows.as_ref()) {
+        let whole = RecordedLayout::new(layout.clone(), self.description.types.clone());
+        let mut breaks_rules = false;
+        for group in self.found.groups.values() {
+            let Some(rows) = &group.rows else { continue };
             let reader = EntryReader::new(layout, rows.log.value.clone());
+            let current = Records { description: &whole, stable: &group.stable }.hard_state().term;
+            let mut previous = Term(0);
             for row in rows.rows(pages, IndexRange::ALL) {
                 let row = row?;
                 match reader.term(row.index, &row.value) {
                     Ok(term) => {
+                        breaks_rules |=
+                            term < previous || current.is_some_and(|current| term > current);
+                        previous = term;
                         terms =
                             Some(terms.map_or((term, term), |(low, high)| {
                                 (term.min(low), term.max(high))
@@ -348,6 +356,14 @@ impl DescribedLog {
                 }
                 count += 1;
             }
+        }
+        // A layout file is trusted, so a wrong guess in it would make a healthy log look damaged.
+        if breaks_rules && self.reading.doubts.iter().any(Doubt::is_guessed_term) {
+            doubts.push(
+                "the guessed fields are commented out, because with them a term would decrease or \
+                 exceed the current term. If they are right, the log is damaged"
+                    .to_owned(),
+            );
         }
         doubts.extend(self.reading.guessed_marks.iter().cloned());
         if !self.places_of_vote.is_empty() {
@@ -370,7 +386,6 @@ impl DescribedLog {
         let evidence = |record: Option<&Record>| {
             record.map_or(vec![about_log.clone()], |it| self.evidence(it))
         };
-        let whole = RecordedLayout::new(layout.clone(), self.description.types.clone());
         let groups = self.found.groups.values().take(SAMPLED_GROUPS_MAX);
         let last = self
             .found
@@ -380,7 +395,7 @@ impl DescribedLog {
             .max();
         doubts.extend(whole.doubt_about_varints(last, groups.clone().map(|group| &group.stable)));
         let layout = whole.with_file_section((format, last), groups.map(|group| &group.stable));
-        Ok(print(&layout, &self.reading.plausible(), doubts, &evidence))
+        Ok(print(&layout, &self.reading.plausible(breaks_rules), doubts, &evidence))
     }
 
     /// The bytes of a record in the first group that has it, and what is read in them.

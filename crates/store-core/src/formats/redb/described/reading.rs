@@ -80,6 +80,11 @@ impl Doubt {
         Doubt { subject, words, is_guess: true, is_implausible: false, is_dependent: false }
     }
 
+    /// Whether the terms of the entries, or the current term, are a guess.
+    pub(super) fn is_guessed_term(&self) -> bool {
+        self.is_guess && matches!(self.subject, Subject::Terms | Subject::Vote)
+    }
+
     pub fn misfit(subject: Subject, words: String) -> Doubt {
         Doubt { subject, words, is_guess: false, is_implausible: false, is_dependent: false }
     }
@@ -145,8 +150,11 @@ impl Reading {
     }
 
     /// The layout without the guesses that nobody should confirm by accident.
-    pub(super) fn plausible(&self) -> LogLayout {
-        self.without(self.doubts.iter().filter(|doubt| doubt.is_implausible))
+    /// With `breaks_rules`, that is every guess about a term.
+    pub(super) fn plausible(&self, breaks_rules: bool) -> LogLayout {
+        let is_left_out =
+            |doubt: &&Doubt| doubt.is_implausible || breaks_rules && doubt.is_guessed_term();
+        self.without(self.doubts.iter().filter(is_left_out))
     }
 
     fn without<'d>(&self, doubts: impl Iterator<Item = &'d Doubt>) -> LogLayout {

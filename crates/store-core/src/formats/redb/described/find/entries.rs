@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use crate::codec::ValueCodec;
-use crate::formats::redb::described::field::{Field, Form, Number, Step};
+use crate::formats::redb::described::field::{Field, Form, Number, Step, member};
 use crate::formats::redb::described::find::parts::{
     Family, entrances, skipping, tree_in, with_step,
 };
@@ -36,6 +36,8 @@ const TEXT_ROWS_MIN: usize = 8;
 const KINDS_END: u64 = 8;
 /// Most places are ruled out by this many rows from all over the sample.
 const PROBED_ROWS: usize = 12;
+/// The years 2017 to 2049, in seconds and in milliseconds.
+const TIMES: [Range<u64>; 2] = [1_500_000_000..2_500_000_000, 1_500_000_000_000..2_500_000_000_000];
 /// How many other places of the term a converted log remembers.
 const LOOK_ALIKES_MAX: usize = 8;
 
@@ -68,6 +70,37 @@ impl Rows<'_> {
         let of_group =
             |rows: &&[Sampled]| rows.iter().map(|(_, row)| field.number(self.of, row)).collect();
         self.groups.iter().map(of_group).collect()
+    }
+
+    /// Where `row` has the lowest bytes of `field`, if that is a time in every row. Each of them may rise
+    /// as a term does.
+    fn low_bytes_of_time(&self, field: &Field, row: &[u8]) -> Option<Range<usize>> {
+        const LOW_BYTES: usize = 3;
+        let is_time = |(_, row): &Sampled| {
+            let number = field.number(self.of, row);
+            number.is_some_and(|number| TIMES.iter().any(|times| times.contains(&number)))
+        };
+        if width(field) != Some(8) || !self.all().all(is_time) {
+            return None;
+        }
+        let Range { start, end } = range_of(field, row)?;
+        if Family::of(field) == Some(Family::Big) {
+            return Some(end - LOW_BYTES..end);
+        }
+        Some(start..start + LOW_BYTES)
+    }
+
+    /// Whether two positional fields have a byte of `row` in common, also inside a member of a tuple.
+    fn share_bytes(&self, one: &Field, other: &Field, row: &[u8]) -> bool {
+        if let ([Step::Member(at), one @ ..], [Step::Member(other_at), other @ ..]) =
+            (&one.steps[..], &other.steps[..])
+            && at == other_at
+            && let Some((_, bytes)) = member(self.of, row, *at)
+        {
+            let range = |steps: &[Step]| range_of(&steps.to_vec().into(), bytes);
+            return overlap(&range(one), &range(other));
+        }
+        overlap(&range_of(one, row), &range_of(other, row))
     }
 
     /// Whether `codec` decodes every row as the entry with its index.
@@ -125,6 +158,12 @@ impl Candidate {
     /// No cluster elects a leader for every other entry, but bytes beside the index rise that often.
     fn is_restless(&self, rows: &Rows<'_>) -> bool {
         self.changes().len() > rows.len() / 2
+    }
+
+    /// Whether it may be a byte for the kind or the version, and then the first bytes of `term`.
+    fn may_be_kind_before(&self, term: &Candidate) -> bool {
+        let is_inside = |(value, term): (u64, u64)| value / 256 == term && value % 256 < KINDS_END;
+        overlap(&self.range, &term.range) && self.all().zip(term.all()).all(is_inside)
     }
 
     /// Whether a number that rises beyond the `current` term is a likelier term than a `constant` that
@@ -247,7 +286,11 @@ impl Numbers {
             best.is_some_and(|best| is_akin(field, best) && width(field) == best.1)
         });
         let last_row = probes.first().map_or(&[][..], |(_, row)| row);
-        let taken: Vec<_> = indexes.iter().map(|field| range_of(field, last_row)).collect();
+        let times: Vec<_> = all
+            .iter()
+            .filter_map(|field| rows.low_bytes_of_time(field, last_row))
+            .map(Some)
+            .collect();
         let candidate = |field: &Field| {
             let is_named = last_name(field).is_some_and(|name| name.says_term());
             let says_other = |name: Words| name.has(&["kind", "type", "version", "op", "len"]);
@@ -257,15 +300,18 @@ impl Numbers {
             let is_small =
                 |(_, row): &&Sampled| field.number(rows.of, row).is_some_and(|it| it < TERM_END);
             let range = range_of(field, last_row);
-            let is_the_index = !indexes.is_empty()
-                && indexes
-                    .iter()
-                    .zip(&taken)
-                    .all(|(index, its)| index == field || overlap(its, &range));
+            if width(field).is_none() && times.iter().any(|time| overlap(time, &range)) {
+                return None;
+            }
+            let is_the_index = || {
+                let is_part =
+                    |index: &Field| index == field || rows.share_bytes(index, field, last_row);
+                !indexes.is_empty() && indexes.iter().all(is_part)
+            };
             let is_beside_index = best.is_none_or(|best| is_akin(field, best));
             let has_begun = field.number(rows.of, last_row).is_some_and(|term| term > 0);
             let may_be_term =
-                || has_begun && is_beside_index && !is_the_index && probes.iter().all(is_small);
+                || has_begun && is_beside_index && probes.iter().all(is_small) && !is_the_index();
             if !is_named && !may_be_term() {
                 return None;
             }
@@ -359,11 +405,16 @@ impl Numbers {
         };
         let (alike, rivals): (Vec<&Candidate>, Vec<_>) =
             possible.iter().partition(|it| it.values == best.values);
+        let is_after_kind = |term: &Candidate| {
+            width(&term.field) == width(&best.field) && best.may_be_kind_before(term)
+        };
         let is_proven = match rivals.is_empty() {
             _ if by_codec(best) => true,
             _ if best.range.is_some() && best.last() >= USUAL_TERM_END => false,
             _ if follows_text(&best.field) && rows.len() < TEXT_ROWS_MIN => false,
             _ if is_digit_of_text(best, last_row) => false,
+            // Only the current term shows at which of the two bytes the term begins.
+            _ if current.is_none() && self.candidates.iter().any(is_after_kind) => false,
             // The entry that creates a cluster of openraft has the term 0, which shows no place.
             true if last_index.0 == 0 => is_named(best),
             true => {
@@ -522,11 +573,8 @@ fn without_shifted(mut candidates: Vec<&Candidate>) -> Vec<&Candidate> {
     }
     // A byte for the kind before the term makes a number that rises as the term does.
     let all = candidates.clone();
-    let begins_with_kind = |it: &Candidate, term: &Candidate| {
-        let is_inside = |(value, term): (u64, u64)| value / 256 == term && value % 256 < KINDS_END;
-        overlap(&it.range, &term.range)
-            && !term.changes().is_empty()
-            && it.all().zip(term.all()).all(is_inside)
+    let begins_with_kind = |wider: &Candidate, term: &Candidate| {
+        wider.may_be_kind_before(term) && !term.changes().is_empty()
     };
     candidates.retain(|it| !all.iter().any(|term| begins_with_kind(it, term)));
     let mut kept: Vec<&Candidate> = Vec::new();

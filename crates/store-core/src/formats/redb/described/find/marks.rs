@@ -9,7 +9,7 @@ use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{
     Family, Item, Leaf, named_leaves, whole_parses, with_step,
 };
-use crate::formats::redb::described::find::vote::{Context, lone_items};
+use crate::formats::redb::described::find::vote::{Context, USUAL_ID_MAX, lone_items};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, Words, topic};
@@ -448,6 +448,7 @@ impl Log<'_> {
             (Some(parse.family) != self.context.family, is_narrow, tags, parse.items.len() < 3)
         });
         let mut ids = Vec::new();
+        let mut unlikely = Vec::new();
         for parse in &all {
             let is_protobuf = parse.family == Family::Protobuf;
             let readings = match &parse.items[..] {
@@ -465,6 +466,10 @@ impl Log<'_> {
                 {
                     [id(one, other, None), id(other, one, None)]
                 }
+                [tag, term, index] if self.may_be_optional_id(tag, term) => {
+                    unlikely.extend(id(index, tag, Some(term)));
+                    [id(tag, term, Some(index)), None]
+                }
                 [one, between, other] => {
                     [id(other, one, Some(between)), id(one, between, Some(other))]
                 }
@@ -472,7 +477,19 @@ impl Log<'_> {
             };
             ids.extend(readings.into_iter().flatten());
         }
+        ids.extend(unlikely);
         ids
+    }
+
+    /// Whether two values are more likely the tag of an `Option` and a term than the term 1 and a leader.
+    fn may_be_optional_id(&self, tag: &Item, term: &Item) -> bool {
+        let Some(((first, last), term)) = self.ends.terms.zip(term.counter()) else { return false };
+        let is_like_term = term >= first.0 || term > USUAL_ID_MAX;
+        self.entry.leader.is_none()
+            && tag.may_be_flag
+            && tag.counter() == Some(1)
+            && (2..=last.0).contains(&term)
+            && is_like_term
     }
 
     /// Whether `id` has the form of the entries' ids, and is that of an entry beyond an end of the log.

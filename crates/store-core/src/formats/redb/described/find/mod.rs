@@ -29,7 +29,7 @@ use crate::formats::redb::described::find::gather::{
 use crate::formats::redb::described::find::logs::{
     Candidate, add_tables_of_groups, candidates_in, name_only_group,
 };
-use crate::formats::redb::described::find::parts::named_leaves;
+use crate::formats::redb::described::find::parts::{Family, named_leaves};
 use crate::formats::redb::described::find::vote::{Context, Votes};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::key::KeyPattern;
@@ -216,7 +216,11 @@ fn ranked(
             |skipped: &[_]| examine((pages, tables), &candidate, rows, hint.codec, skipped);
         let mut scored = without(&[])?;
         if let Some(first) = scored.as_ref().filter(|it| !it.outliers.is_empty()) {
-            scored = without(&first.outliers)?.filter(|it| it.signs.has_proven_terms).or(scored);
+            // The skipped rows will be reported as damaged, which a guess must not cause.
+            let has_sure_terms = |other: &Scored| {
+                other.reading.doubts.iter().all(|doubt| doubt.subject != Subject::Terms)
+            };
+            scored = without(&first.outliers)?.filter(has_sure_terms).or(scored);
         }
         found.extend(scored.filter(|it| takes_unproven || it.signs.prove_log()));
     }
@@ -403,6 +407,8 @@ fn examine(
     if codecs.contains(&ValueCodec::Protobuf(Flavor::Eraftpb)) {
         codecs.retain(|codec| *codec != ValueCodec::Protobuf(Flavor::Raftpb));
     }
+    let has_own_messages = family == Some(Family::Protobuf)
+        && !codecs.iter().any(|codec| matches!(codec, ValueCodec::Protobuf(_)));
     let is_telling = given.is_some() || entries.len() >= CODEC_ROWS_MIN;
     let context = |group: &Shown<'_>| Context {
         codec: codecs.iter().copied().find(|codec| codec.is_of_openraft() && is_telling),
@@ -411,6 +417,7 @@ fn examine(
         term_min: if std::ptr::eq(group, first) { numbers.lowest_last_term() } else { 0 },
         term_near: numbers.highest_last_term().filter(|_| std::ptr::eq(group, first)),
         has_leader,
+        has_own_messages,
     };
     let votes: Vec<Votes> = groups
         .iter()

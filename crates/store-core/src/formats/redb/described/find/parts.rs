@@ -449,7 +449,11 @@ fn is_likely(step: &Step, value: &Value<'_>) -> bool {
             Value::Number(_),
         ) => form.width().is_none() || value.as_u64().is_some(),
         (Step::Plain(Form::Bytes(_)) | Step::Optional(Form::Bytes(_)), Value::Bytes(bytes)) => {
-            is_binary_id(bytes) && !is_text(bytes.get(1..).unwrap_or_default())
+            let after_tag = bytes.get(1..).unwrap_or_default();
+            // An `Option` of a random number of 128 bits has 20 bytes in postcard.
+            let is_optional_number = bytes.first() == Some(&1)
+                && Number::Varint.read(after_tag).is_some_and(|(_, len)| len == after_tag.len());
+            is_binary_id(bytes) && !is_text(after_tag) && !is_optional_number
         }
         (Step::Plain(Form::Rest) | Step::Optional(Form::Rest), Value::Bytes(bytes)) => {
             bytes.len() > 1 && is_text(bytes)

@@ -38,6 +38,8 @@ pub struct Context {
     pub term_near: Option<u64>,
     /// Whether an entry names the node that proposed it, as in openraft. `None` without entries.
     pub has_leader: Option<bool>,
+    /// Whether the entries are protobuf messages that neither raft-rs nor etcd defines.
+    pub has_own_messages: bool,
     /// A codec of openraft in which all entries decode.
     pub codec: Option<ValueCodec>,
 }

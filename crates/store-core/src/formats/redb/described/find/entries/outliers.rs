@@ -13,6 +13,8 @@ use raftlog_model::LogIndex;
 const ROWS_PER_OUTLIER: usize = 10;
 /// Few numbers equal the index by chance, so one row may fail in a log of only this length.
 const WRONG_INDEX_ROWS_MIN: usize = 5;
+/// Few elections in a row end without an entry.
+const IDLE_TERMS_MAX: u64 = 8;
 /// The numbers at which common encodings become longer.
 const WIDENING_INDEXES: [u64; 5] = [1 << 7, 251, 1 << 8, 1 << 14, 1 << 16];
 
@@ -144,7 +146,12 @@ impl Numbers {
             let may_be_kind = !field.is_named() && width(field) != Some(8) && !is_current;
             let is_better = terms.rises || located.term.is_none() && !may_be_kind;
             let are_few = (1..=rows.len() / ROWS_PER_OUTLIER).contains(&terms.outliers.len());
-            (is_likely && is_better && are_few).then_some(terms)
+            // Any byte of a node id is a varint, and changes with the leader.
+            let is_far_below = current
+                .zip(terms.highest)
+                .is_some_and(|(current, highest)| current - highest > IDLE_TERMS_MAX);
+            let may_be_any_byte = width(field).is_none() && range(field).is_some() && is_far_below;
+            (is_likely && is_better && are_few && !may_be_any_byte).then_some(terms)
         };
         let all = self
             .mostly_fitting(rows, located, Words::says_term, fits)

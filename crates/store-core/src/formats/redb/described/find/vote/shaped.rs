@@ -2,7 +2,7 @@
 
 use std::ptr;
 
-use crate::formats::redb::described::field::{Form, Step, Value};
+use crate::formats::redb::described::field::{Field, Form, Step, Value};
 use crate::formats::redb::described::find::entries::TERM_END;
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{Family, Item, Parse, parses};
@@ -60,7 +60,19 @@ impl Shaped {
             let mut claim = Claim::default()
                 .with_term(&term.field, term_of(term)?)
                 .with_vote(&node.field, &node.value);
-            claim.fields.extend(more.map(|(role, item)| (role, item.field.clone())));
+            // An application of raft-rs may store the commit index only when it votes.
+            let is_of_library =
+                shape == Shape::WithCommit && node.counter().is_some() && !context.has_own_messages;
+            match more {
+                Some((Role::Commit, item)) if !is_of_library && lags_far(item, context) => {
+                    let is_left_out = parse.family == Family::Protobuf && item.counter() == Some(0);
+                    if !is_left_out {
+                        claim = claim.with(Role::Commit, &Field::unknown());
+                    }
+                }
+                Some((role, item)) => claim = claim.with(role, &item.field),
+                None => {}
+            }
             let claim = match shape {
                 Shape::WithCommit => claim.with_none(0),
                 Shape::Granted => claim,
@@ -170,6 +182,17 @@ impl Shaped {
             && !is_settled_by_entries
             && !is_far_fetched
     }
+}
+
+/// Whether a number is too far behind the end of the log to show that it is the commit index. A version,
+/// a counter, and a field that a message does not have, all read as an index near 0.
+fn lags_far(item: &Item, context: Context) -> bool {
+    /// A young node may not have committed its first entries yet.
+    const USUAL_LAG_MAX: u64 = 8;
+    let Some((index, bounds)) = item.counter().zip(context.bounds) else { return false };
+    let last = bounds.last().0;
+    let is_purged = index < bounds.first().0.saturating_sub(1);
+    is_purged || index < last / 4 && last - index > USUAL_LAG_MAX
 }
 
 /// Reads a record that holds a term and a node without names.
