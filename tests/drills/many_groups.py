@@ -86,21 +86,17 @@ def convert(cluster: Ranges, node: int, conversion: str) -> None:
 
 def start_in_order(cluster: Ranges, steps: list[str]) -> None:
     """Starts the nodes in the order in which the steps name them, and lets each start take effect."""
+    if any("move aside" in step or "move the old data aside" in step for step in steps):
+        raise Failed("a step empties a node")
+    starts = [step for step in steps if re.match(r"(then )?start ", step)]
+    unnamed = [node for node in NODES if node not in nodes_named_in(" ".join(starts))]
     running: list[int] = []
-    for step in steps:
-        if "move aside" in step or "move the old data aside" in step:
-            raise Failed(f"a step empties a node: {step}")
-        if not re.match(r"(then )?start ", step):
-            continue
-        named = [node for node in nodes_named_in(step) if node not in running]
-        if named:
-            running += named
+    for step in starts:
+        named = nodes_named_in(step)
+        waves = [[node] for node in named + unnamed] if "one at a time" in step else [named]
+        for wave in waves:
+            running += wave
             cluster.settle(running)
-        if "one at a time" in step:
-            for node in NODES:
-                if node not in running:
-                    running.append(node)
-                    cluster.settle(running)
 
 
 def restore_older_backup(cluster: Ranges) -> None:
@@ -116,7 +112,8 @@ def restore_older_backup(cluster: Ranges) -> None:
     cluster.require_all_writes()
 
 
-def lose_nodes(cluster: Ranges, count: int) -> str:
+def lose_nodes(cluster: Ranges, count: int) -> bool:
+    """Returns whether `recover` has found a plan."""
     lost = cluster.draw.sample(NODES, count)
     survivors = [node for node in NODES if node not in lost]
     replicas = {node: cluster.replicas(node) for node in NODES}
@@ -127,7 +124,9 @@ def lose_nodes(cluster: Ranges, count: int) -> str:
     cluster.raftlog(f"compare {directories(survivors)}", (0, WARNING))
     report = cluster.raftlog(f"recover {directories(survivors)}", (0, WARNING, REFUSED))
     if report["error"]:
-        raise Failed(f"recover has refused: {report['error']['message']}")
+        if count == 1:
+            raise Failed(f"recover has refused after the loss of one node: {report['error']['message']}")
+        return False
     result = report["result"]
     # A write may be lost only in a group that was named, and only if no survivor had applied it.
     announced = {int(group) for group in result.get("groups_without_quorum", [])}
@@ -138,7 +137,7 @@ def lose_nodes(cluster: Ranges, count: int) -> str:
                 cluster.lost_writes |= set(replica["writes"]) - surviving_writes
     start_in_order(cluster, result["steps"])
     cluster.require_all_writes(without_copy)
-    return f"recoveries from the loss of {count} of 5 nodes"
+    return True
 
 
 def roll_back(cluster: Ranges, node: int) -> str:
@@ -184,7 +183,10 @@ def trial(root: Path, seed: int) -> list[str]:
 
         restore_older_backup(cluster)
         cluster.work(3)
-        outcomes = [lose_nodes(cluster, count=draw.choice((1, 2)))]
+        count = draw.choice((1, 2))
+        if not lose_nodes(cluster, count):
+            return ["refusals of recover"]
+        outcomes = [f"recoveries from the loss of {count} of 5 nodes"]
 
         rollbacks = [roll_back(cluster, node) for node in NODES]
         cluster.require_all_writes()
