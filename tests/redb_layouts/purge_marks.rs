@@ -327,6 +327,20 @@ fn drawn_nodes_whose_other_numbers_look_like_terms_or_commit_indexes_keep_their_
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn drawn_nodes_whose_files_hide_an_encoding_roll_back_as_foretold() {
+    // "No vote" in a structure that only resembles the HardState of raft-rs, and two records with a leader
+    // that raftlog does not find in the entries.
+    check_each([663, 759, 776], |seed| assert_eq!(check(*seed).1, [""; 0]));
+    // A vote for a `u128`, in both byte orders.
+    check_each([250, 352, 789], |seed| {
+        let ([_, rollback], violations) = check(*seed);
+        assert_eq!(violations, [""; 0]);
+        assert_eq!(rollback, Outcome::Right);
+    });
+}
+
+#[test]
 fn a_log_id_of_term_1_and_node_1_is_not_read_as_two_options() {
     let case = Case::empty();
     fs::copy(fixtures().join("rust-app/raft.redb"), case.path("raft.redb")).unwrap();

@@ -40,7 +40,7 @@ impl Value<'_> {
     }
 
     /// A vote holds a node id above `u64::MAX` as its digits.
-    fn as_large_number(&self) -> Option<u128> {
+    pub fn as_large_number(&self) -> Option<u128> {
         let Value::Bytes(digits) = self else { return None };
         let (number, len) = Number::Decimal.read(digits)?;
         (len == digits.len() && number > u64::MAX.into()).then_some(number)

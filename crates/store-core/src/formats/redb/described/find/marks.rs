@@ -149,6 +149,10 @@ impl Log<'_> {
                 self.null_mark((&null, &row.name), None).unwrap_or_else(|| unknown(Role::Purged))
             }
             _ if has_vote || row.topic.is_some_and(Topic::is_term_or_vote) => Vec::new(),
+            // Each table of a group is tried as the log, and would parse the entries of all others.
+            None if row.is_in_series() && Words::of(row.table.name.as_bytes()).says_log() => {
+                Vec::new()
+            }
             None | Some(Topic::State) => self.by_value(row),
             Some(topic) => {
                 // A table for the purge mark may also have the id of the last entry.
@@ -356,6 +360,7 @@ impl Log<'_> {
                 && (may_be_narrow || item.width() != Some(4))
                 && item.counter() < Some(LONE_INDEX_END)
                 && !may_be_null
+                && !(topic == Topic::Purge && self.may_be_absent_mark(row, item))
         };
         let mut lone = lone_items(row, self.context, is_number);
         // A byte from 48 to 57 is also a digit, but a log that reaches so far has committed more than 9 entries.
@@ -382,6 +387,25 @@ impl Log<'_> {
         let [index, term] = numbers;
         let is_swapped_too = confirmed.any(|(other, _)| other == [term, index]);
         (!is_swapped_too).then_some(fields)
+    }
+
+    /// Whether the 0 that `item` reads may be a purge mark without a value, which shows no encoding.
+    fn may_be_absent_mark(&self, row: &Small<'_>, item: &Item) -> bool {
+        if item.counter() != Some(0) || !row.is_encoded_by_program() {
+            return false;
+        }
+        let Some(Form::Number(number)) = item.form() else { return false };
+        if let Some(width) = number.width() {
+            // A program that frames its entries also frames an empty message.
+            let is_frame =
+                |step: &Step| matches!(step, Step::Length(length) if length.width() == Some(width));
+            let mut fields = [&self.entry.index, &self.entry.term].into_iter().flatten();
+            return fields.any(|field| field.steps.iter().any(is_frame));
+        }
+        // After a magic number or a version, the byte 0 is also the tag of an absent `Option`.
+        let has_short_numbers = !matches!(self.context.family, Some(Family::Little | Family::Big));
+        let is_index = has_short_numbers && Words::of(row.name.as_bytes()).says_index();
+        row.value.len() > 1 && number != Number::Decimal && !is_index
     }
 
     /// The term 1 and the node 1 of an id look like tags of `Option`s before a `lone` number. Returns the

@@ -419,12 +419,24 @@ fn examine(
         has_leader,
         has_own_messages,
     };
-    let votes: Vec<Votes> = groups
-        .iter()
-        .map(|it| {
-            Votes::find(&it.rows.iter().map(|(row, _)| *row).collect::<Vec<_>>(), context(it))
-        })
-        .collect();
+    let votes_in = |family| {
+        let of_group = |group: &Shown<'_>| {
+            let rows = Vec::from_iter(group.rows.iter().map(|(row, _)| *row));
+            Votes::find(&rows, Context { family, ..context(group) })
+        };
+        Vec::from_iter(groups.iter().map(of_group))
+    };
+    let mut votes = votes_in(family);
+    // The first byte of a varint below 251 is the same number in bincode, so a false term may have
+    // suggested that family.
+    let current_term = votes.first().and_then(Votes::term);
+    let has_varints = family == Some(Family::Bincode)
+        && numbers.locate(&entries, current_term, None).family(&entries) == Some(Family::Varint);
+    let family = if has_varints { Some(Family::Varint) } else { family };
+    if has_varints {
+        votes = votes_in(family);
+    }
+    let context = |group: &Shown<'_>| Context { family, ..context(group) };
     // A codec that other data fit too must also read the vote.
     let is_evident =
         |codec: ValueCodec| has_entries && (given.is_some() || !codec.may_match_by_chance());
@@ -654,7 +666,12 @@ fn add_records(
                 fields: BTreeMap::new(),
             });
             let known = record.fields.entry(role).or_insert(field.clone());
-            if known.has_unknown_form() {
+            // Only a group that has not voted shows how "no vote" is written.
+            let shows_none = votes.doubt.is_none()
+                && field.is_named()
+                && known.none.is_none()
+                && known.steps == field.steps;
+            if known.has_unknown_form() || shows_none {
                 *known = field;
             }
         }

@@ -18,6 +18,8 @@ const LEAVES_MAX: usize = 96;
 pub const PREFIX_BYTES_MAX: usize = 16;
 /// A record without names has at most this many values.
 const VALUES_MAX: usize = 4;
+/// A log id has a term, a leader and an index.
+const ID_VALUES_MAX: usize = 3;
 const POSITIONAL_BYTES_MAX: usize = 300;
 
 /// A way to write numbers.
@@ -269,9 +271,9 @@ pub fn parses(row: &Small<'_>) -> Vec<Parse> {
     parses_within(row, Limits { values_max: VALUES_MAX, allows_unknown_prefix: true })
 }
 
-/// Those [`parses`] that explain every byte.
+/// Those [`parses`] that explain every byte. A row of numbers has no more values than a log id.
 pub fn whole_parses(row: &Small<'_>) -> Vec<Parse> {
-    parses_within(row, Limits { values_max: VALUES_MAX, allows_unknown_prefix: false })
+    parses_within(row, Limits { values_max: ID_VALUES_MAX, allows_unknown_prefix: false })
 }
 
 /// Those [`whole_parses`] that have one value.

@@ -3,6 +3,7 @@
 use crate::formats::embedded::RustLibrary;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::recorded::RecordedLayout;
+use crate::formats::redb::described::way_back::update::Update;
 use crate::formats::redb::described::way_back::{Lookup, Returning};
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::{IndexRange, LogState, Term};
@@ -41,7 +42,9 @@ impl LayoutGap {
 
     pub fn advice(&self) -> String {
         if self.is_of_rows {
-            return "pass the layout of a node that has entries to --redb-layout".to_owned();
+            return "pass the layout of a node that has entries to --redb-layout, with `leader` in \
+                its section [log]"
+                .to_owned();
         }
         let advice = format!(
             "in a layout file (see docs/redb.md), add `{} = \"{}\"` to its [[record]], and pass \
@@ -94,18 +97,22 @@ impl RecordedLayout {
             }
         }
         // An adapter for openraft knows the leaders. Any other program has them only in its rows.
-        let lacks_leaders = state.bounds.is_none()
-            && layout.log.leader.is_none()
-            && self.library() != Some(RustLibrary::Openraft);
-        if lacks_leaders && layout.has(Role::PurgedLeader) {
-            let cause = "the log is empty, and does not show where an entry has its leader";
-            gaps.push(LayoutGap {
-                is_of_rows: true,
-                ..LayoutGap::new(Role::PurgedLeader, cause.to_owned())
-            });
+        let lacks_leaders =
+            layout.log.leader.is_none() && self.library() != Some(RustLibrary::Openraft);
+        let returning = Returning::new(state.clone(), None, lookup);
+        if lacks_leaders
+            && let Some(returning) = &returning
+            && let Some(role) = Update::new(returning, lookup).unknown_leader_in_later_term()
+        {
+            let cause = if state.bounds.is_none() {
+                "the log is empty, and does not show where an entry has its leader"
+            } else {
+                "a record has the leader of an entry, and raftlog does not find it in the entries"
+            };
+            gaps.push(LayoutGap { is_of_rows: true, ..LayoutGap::new(role, cause.to_owned()) });
         }
         // Below 128 both kinds of numbers are the same, and only an index in the rows grows beyond that.
-        let other = Returning::new(state.clone(), None, lookup).and_then(|it| it.in_bincode);
+        let other = returning.and_then(|returning| returning.in_bincode);
         if other.is_some_and(|other| other.records != layout.records) && layout.log.index.is_none()
         {
             let cause = "raftlog cannot determine whether the numbers of its records are `varint` \

@@ -5,7 +5,7 @@ use crate::codec::Flavor;
 use crate::codec::raft_protobuf::{has_voters, snapshot_metadata, write_snapshot_metadata};
 use crate::formats::embedded::{Record as AdapterRecord, current_candidate};
 use crate::formats::redb::agreement::{Agreement, agreement_at_conversion};
-use crate::formats::redb::described::field::{Field, Form, Step, Value};
+use crate::formats::redb::described::field::{Field, Form, Number, Step, Value};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::{Record, Role};
 use crate::formats::redb::described::newest_vote::has_newest_vote;
@@ -16,7 +16,9 @@ use crate::formats::redb::described::way_back::{Lookup, Obstacle, Returning};
 use crate::formats::redb::note::{RedbNote, ends_of};
 use crate::formats::redb::other_tables::stale::Change;
 use crate::formats::redb::types::Type;
-use raftlog_model::{Entry, HardState, LogId, LogIndex, LogState, StableMap, StableValue, Term};
+use raftlog_model::{
+    Candidate, Entry, HardState, LogId, LogIndex, LogState, StableMap, StableValue, Term,
+};
 
 /// The roles of the index, the term and the leader in the id of an entry.
 type IdRoles = [Role; 3];
@@ -80,7 +82,7 @@ impl<'u> Update<'u> {
             // A leader of openraft would otherwise resume, and answer reads at the old commit index.
             self.apply(&vec![(Role::Granted, number(0))])?;
         }
-        let (wanted, found) = (&self.state.hard, self.records().hard_state());
+        let (wanted, found) = (&self.hard_state_to_write(), self.records().hard_state());
         let shown = |hard: &HardState| {
             let vote = current_candidate(hard).map_or(Value::None, value_of);
             format!("term {} and vote {}", hard.term.unwrap_or_default(), value_words(&vote))
@@ -125,9 +127,44 @@ impl<'u> Update<'u> {
         self.apply(&changes)
     }
 
+    /// The HardState of the FastLog, with its candidate as the layout reads it in a record.
+    fn hard_state_to_write(&self) -> HardState {
+        let mut hard = self.state.hard.clone();
+        if let Some(vote) = &mut hard.vote
+            && let Some(bytes) = vote.candidate.as_ref().and_then(|node| self.bytes_of_u128(node))
+        {
+            vote.candidate = Some(Candidate::Bytes(bytes.into()));
+        }
+        hard
+    }
+
+    /// A `u128` looks like a UUID, so the layout has 16 bytes for it. A vote for the digits of `node` shows
+    /// that it is a number. `None` unless the same serialiser has written the term, with its byte order.
+    fn bytes_of_u128(&self, node: &Candidate) -> Option<Vec<u8>> {
+        const WIDTH: usize = size_of::<u128>();
+        let id = value_of(node).as_large_number()?;
+        let encoding = |role| {
+            let (record, field) = self.description.layout.fields(role).next()?;
+            let (Step::Plain(form) | Step::Optional(form)) = field.steps.last()? else {
+                return None;
+            };
+            Some((self.description.value_type(&record.table)?, *form))
+        };
+        let (vote_type, vote_form) = encoding(Role::Vote)?;
+        let (term_type, term_form) = encoding(Role::CurrentTerm)?;
+        if vote_form != Form::Bytes(WIDTH) || vote_type != term_type {
+            return None;
+        }
+        match term_form {
+            Form::Number(Number::Little(_)) => Number::Little(WIDTH).write(id),
+            Form::Number(Number::Big(_)) => Number::Big(WIDTH).write(id),
+            _ => None,
+        }
+    }
+
     fn write_vote(&mut self) -> Result<(), String> {
         let (new, old, layout) =
-            (&self.state.hard, self.records().hard_state(), &self.description.layout);
+            (&self.hard_state_to_write(), self.records().hard_state(), &self.description.layout);
         let Some(Term(term)) = new.term else { return Ok(()) };
         let (voted, is_elsewhere) = (current_candidate(new), self.returning.has_vote_elsewhere);
         if is_elsewhere && new.vote.is_none() && layout.codec().is_none() {
@@ -256,6 +293,15 @@ impl<'u> Update<'u> {
         }
         changes.extend(in_row.map(|node| (leader, node)));
         Ok(changes)
+    }
+
+    /// The role of a leader that could not be written for an entry of a later term.
+    pub(super) fn unknown_leader_in_later_term(&self) -> Option<Role> {
+        let id = LogId { index: LogIndex(u64::MAX), term: Term(u64::MAX) };
+        let entry = self.last.clone().map(|last| Entry { term: id.term, ..last });
+        let is_refused = |roles: &IdRoles| self.id_changes(*roles, id, entry.clone()).is_err();
+        let [.., leader] = [LAST, COMMITTED, PURGED].into_iter().find(is_refused)?;
+        Some(leader)
     }
 
     /// The values for the last committed, the last purged and the last entry, as far as they are known.

@@ -97,11 +97,17 @@ impl Members {
         Some((best, rival.map(doubt)))
     }
 
-    /// Whether these are the fields of raft-rs, which has the number 0 for no vote.
-    fn is_of_raft_rs(&self, vote: &Leaf) -> bool {
+    /// Whether these are the fields of raft-rs, which has the number 0 for no vote. A structure with
+    /// further members is the program's own, and may have an `Option` unless it shows that 0.
+    fn is_of_raft_rs(&self, row: &Small<'_>, vote: &Leaf) -> bool {
+        const NAMES: [&str; 3] = ["term", "vote", "commit"];
         let has =
             |word: &str| self.0.iter().any(|it| it.name().is(word) && it.value.as_u64().is_some());
-        vote.name().is("vote") && ["term", "vote", "commit"].into_iter().all(has)
+        let member_count =
+            || named_leaves(row).iter().filter(|leaf| parent(leaf) == parent(vote)).count();
+        vote.name().is("vote")
+            && NAMES.into_iter().all(has)
+            && (vote.value.as_u64() == Some(0) || member_count() == NAMES.len())
     }
 }
 
@@ -135,7 +141,7 @@ pub(super) fn by_names(row: &Small<'_>) -> Option<Claim> {
     }
     let claim = claim.with_vote(&vote.field, &vote.value);
     let claim = match claim.term {
-        _ if members.is_of_raft_rs(vote) => claim.with_none(0),
+        _ if members.is_of_raft_rs(row, vote) => claim.with_none(0),
         // openraft has a vote for the node 0 before its first election.
         Some(0) => claim,
         _ => claim.doubting_zero(),
