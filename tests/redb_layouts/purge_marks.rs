@@ -332,6 +332,8 @@ fn drawn_nodes_whose_files_hide_an_encoding_roll_back_as_foretold() {
     // "No vote" in a structure that only resembles the HardState of raft-rs, and two records with a leader
     // that raftlog does not find in the entries.
     check_each([663, 759, 776], |seed| assert_eq!(check(*seed).1, [""; 0]));
+    // An absent purge mark after a magic number, and a record in the table `raft_visible_log_end`.
+    check_each([571, 462], |seed| assert_eq!(check(*seed).1, [""; 0]));
     // A vote for a `u128`, in both byte orders.
     check_each([250, 352, 789], |seed| {
         let ([_, rollback], violations) = check(*seed);

@@ -394,18 +394,23 @@ impl Log<'_> {
         if item.counter() != Some(0) || !row.is_encoded_by_program() {
             return false;
         }
-        let Some(Form::Number(number)) = item.form() else { return false };
-        if let Some(width) = number.width() {
+        if let Some(width) = item.width() {
             // A program that frames its entries also frames an empty message.
             let is_frame =
                 |step: &Step| matches!(step, Step::Length(length) if length.width() == Some(width));
             let mut fields = [&self.entry.index, &self.entry.term].into_iter().flatten();
             return fields.any(|field| field.steps.iter().any(is_frame));
         }
+        // JSON has a digit for 0, and msgpack and CBOR have a null of their own.
+        let family = Family::of(&item.field);
+        let is_own_tree = matches!(family, Some(Family::Tree(_))) && family == self.context.family;
+        if is_own_tree || matches!(family, Some(Family::Tree(Syntax::Json) | Family::Protobuf)) {
+            return false;
+        }
         // After a magic number or a version, the byte 0 is also the tag of an absent `Option`.
         let has_short_numbers = !matches!(self.context.family, Some(Family::Little | Family::Big));
         let is_index = has_short_numbers && Words::of(row.name.as_bytes()).says_index();
-        row.value.len() > 1 && number != Number::Decimal && !is_index
+        row.value.len() > 1 && !is_index
     }
 
     /// The term 1 and the node 1 of an id look like tags of `Option`s before a `lone` number. Returns the

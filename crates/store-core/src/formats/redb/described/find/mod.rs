@@ -275,7 +275,9 @@ pub fn is_one_record(table: &Table) -> bool {
         || words.names_conf_state()
         || boundary_of(table.name.as_bytes()) == Some(Topic::Purge);
     let is_small_record = table.definition.rows <= 2 && words.topic().is_some_and(is_record);
-    !words.says_log() && (is_unmistakable || is_small_record)
+    // A name such as `raft_log_end` has the word for a log too.
+    let is_end_of_log = table.definition.rows == 1 && words.says_log() && words.says_end();
+    is_end_of_log || !words.says_log() && (is_unmistakable || is_small_record)
 }
 
 /// The tables to try with `--redb-logs-table`, the likeliest first.
