@@ -7,7 +7,9 @@ use clap::Args;
 use crate::change::{Discarded, Node};
 use crate::gate::{self, Gate};
 use crate::live;
+use crate::model::GroupId;
 use crate::model::change::Losses;
+use crate::node::describe_groups;
 use crate::store::Recognised;
 use crate::store::open::{kept_beside, kept_log};
 use crate::ui::changing::{failure, refusal, step_to_accept};
@@ -53,12 +55,19 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         }
         let (beside, unproven) = old_logs_beside(session, &node, to.is_some());
         let has_old_files = !node.kept_changes().is_empty() || !beside.is_empty();
+        let mut removed = Vec::new();
         if to.is_none() && has_old_files && node.unfinished().is_none() {
-            check_deletion(session, arguments, &node)?;
+            removed = check_deletion(session, arguments, &node)?;
         }
         let discarded = node.discard_with(&beside, to.as_deref(), *dry_run, &mut session.watch());
-        let discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
+        let mut discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
         answer.text = text(arguments, &discarded, session.out);
+        if !removed.is_empty() && discarded.kept.is_empty() {
+            let note = format!("the node no longer has {}", describe_groups(&removed));
+            answer.text += &detail("removed", &note);
+            let names = removed.iter().filter_map(GroupId::name);
+            discarded.removed_groups = names.map(str::to_owned).collect();
+        }
         answer.is_plan = *dry_run;
         session.warn_of_links(&discarded.behind_links, answer);
         if discarded.kept.is_empty() {
@@ -145,7 +154,8 @@ fn discard_snapshots(
     Ok(())
 }
 
-fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result<()> {
+/// Returns the groups that the application has removed.
+fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result<Vec<GroupId>> {
     let (path, allowed, dry_run) = (&arguments.node, arguments.loss.allowed(), arguments.dry_run);
     let open = &session.open_options();
     let gate = Gate { fs: &session.fs, clock: &session.clock, open, path, allowed, dry_run };
@@ -155,8 +165,9 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
         (node.changes(), "")
     };
     let live = live::Options::new(session.scratch_dir());
-    let Err(error) = gate.check_deletion(node, changes, &live, &mut session.watch()) else {
-        return Ok(());
+    let error = match gate.check_deletion(node, changes, &live, &mut session.watch()) {
+        Ok(removed) => return Ok(removed),
+        Err(error) => error,
     };
     let context = session.context(path);
     let message = format!("{}: {error}; nothing was deleted", words::path(path));

@@ -14,7 +14,7 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog, Refusal, Ticket};
 use raftlog_model::{GroupId, LogState};
-use raftlog_store_core::formats::embedded::{NodeRecord, Record};
+use raftlog_store_core::formats::embedded::{NodeRecord, Record, Siblings};
 
 /// How many names of groups an error lists.
 const LISTED_MAX: usize = 10;
@@ -32,6 +32,8 @@ pub(crate) struct Log {
     engine: FastLog,
     /// The schema name and the note that a new group gets.
     new_group: LogState,
+    /// What the groups recorded about the old store at the start. It outlasts their removal.
+    pub(crate) siblings: Option<Siblings>,
     pub(crate) settings: Settings,
     pub(crate) witness: Option<Witness>,
     open_groups: Mutex<OpenGroups>,
@@ -61,9 +63,12 @@ impl Log {
         anchor: Option<Anchor>,
     ) -> Log {
         let witness = Witness::open(&settings, &engine);
+        let siblings =
+            Siblings::of(node_record::groups_of(&engine).map(|(id, _, state)| (id, state)));
         Log {
             engine,
             new_group,
+            siblings,
             settings,
             witness,
             open_groups: Mutex::default(),

@@ -88,6 +88,9 @@ impl<'l> Opening<'l> {
             state.schema.clone_from(&log.new_group().schema);
             state.note = log.new_group().note.clone();
         }
+        if let Some(siblings) = &log.siblings {
+            siblings.complete(&mut state);
+        }
         if let Some(node_record) = log.node_record() {
             node_record.write(&mut state);
         }

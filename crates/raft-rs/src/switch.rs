@@ -328,7 +328,14 @@ fn catch_up(
         && !(is_longer && ours.indexes.is_empty())
         && Some(to.term(ours.base()).map_err(failed(path, "read a term"))?) == ours.base_term
         && to.compact_to(theirs.indexes.start).map_err(failed(path, "compact the log"))?;
-    let restarts = theirs.indexes.start < start && !compacts;
+    // The store may still have the purge mark or the entries of a group that was removed, and has returned.
+    let has_earlier_life = from.group.is_new()
+        && (theirs.indexes.start > start
+            || is_longer && ours.indexes.is_empty()
+            || theirs.indexes.start == start
+                && theirs.base_term.is_some()
+                && theirs.base_term != ours.base_term);
+    let restarts = theirs.indexes.start < start && !compacts || has_earlier_life;
     let next = if restarts {
         restart_log(from, &ours, &stored, (to, path))?
     } else {

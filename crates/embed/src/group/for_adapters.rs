@@ -13,13 +13,18 @@ use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::{IoError, LogId, LogIndex, LogState};
 use raftlog_store_core::codec::ValueCodec;
-use raftlog_store_core::formats::embedded::{GroupLayout, PurgedMembership, Record};
+use raftlog_store_core::formats::embedded::{GroupLayout, PurgedMembership, Record, is_new_group};
 
 #[doc(hidden)]
 impl Group {
     /// The directory of the log.
     pub fn path(&self) -> &Path {
         &self.log.settings.path
+    }
+
+    /// Whether the group was created on FastLog, beside others.
+    pub fn is_new(&self) -> bool {
+        self.log.id_of(self.number()).is_some_and(|id| is_new_group(&id, &self.state()))
     }
 
     /// The stage that a new commit index must reach before the node acts on it.

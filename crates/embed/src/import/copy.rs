@@ -17,7 +17,7 @@ use raftlog_store_core::formats::embedded::{
 };
 use raftlog_store_core::formats::fastlog::{FastLogSink, FastLogStore};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
-use raftlog_store_core::formats::redb::other_tables::{self, LogView, Split};
+use raftlog_store_core::formats::redb::other_tables::{self, LogView, MarkKey, Split};
 use raftlog_store_core::target::LogSink;
 use raftlog_store_core::target::Target;
 use raftlog_vfs::FileKind;
@@ -109,6 +109,7 @@ impl<'s> Source<'s> {
     /// the other tables and keys get a file of their own.
     pub(super) fn copy_log(&self, target: Target, is_split: bool) -> Result<(), Error> {
         let mut sink = Box::new(FastLogSink::create(target, None)?);
+        let mark = if is_split { Some(MarkKey::of(&self.with_keys()?)?) } else { None };
         let record = node_record::for_import(self.settings, self.path, is_split);
         let mut progress = Progress::new(&self.settings.clock, self.path);
         for (id, group) in &self.groups {
@@ -116,7 +117,7 @@ impl<'s> Source<'s> {
             let state = self.with_schema_of_copy(group);
             let new_layout = self.settings.program.layout(self.path, &state)?;
             let state = group.by_layout.clone().unwrap_or(state);
-            let mut state = self.state_of_copy(id, group, state, is_split)?;
+            let mut state = self.state_of_copy(id, group, state, mark.as_ref())?;
             record.write_at_departure(&mut state);
             sink.begin_group(id, &state)?;
             self.copy_entries(id, group, &new_layout, &mut sink, &mut progress)?;
@@ -147,12 +148,13 @@ impl<'s> Source<'s> {
     }
 
     /// Turns the `state` of `group` into the form that FastLog stores, with the notes for a rollback.
+    /// `split_mark` is `None` unless the other tables are split off.
     fn state_of_copy(
         &self,
         id: &GroupId,
         group: &OldGroup,
         mut state: LogState,
-        is_split: bool,
+        split_mark: Option<&MarkKey>,
     ) -> Result<LogState, Error> {
         let store = self.store.as_ref();
         if self.settings.types.is_none() {
@@ -160,7 +162,8 @@ impl<'s> Source<'s> {
         }
         record_departure(&mut state, store, id)?;
         self.forecast.record_in(id, &mut state);
-        if is_split {
+        if let Some(mark) = split_mark {
+            mark.note_in(&mut state);
             state = other_tables::after_split(state, store);
         }
         if self.codec_misreads_records(id, group) {

@@ -144,6 +144,12 @@ impl LogView {
         self.tables.names.keys().cloned().collect()
     }
 
+    /// How many groups were removed. No number of a group is used twice.
+    #[doc(hidden)]
+    pub fn removed_groups(&self) -> u64 {
+        u64::from(self.tables.highest_group.0).saturating_sub(self.tables.names.len() as u64)
+    }
+
     /// Whether the log has this group.
     #[doc(hidden)]
     pub fn has_group(&self, group: &GroupId) -> bool {

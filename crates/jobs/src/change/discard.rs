@@ -47,6 +47,10 @@ pub struct Discarded {
     /// `--move-to` moves them. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<String>,
+    /// The Raft groups in the deleted files that the application has removed from the node. Absent if there
+    /// are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_groups: Vec<String>,
 }
 
 /// The directories and files that hold what `change` has replaced.

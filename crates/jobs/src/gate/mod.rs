@@ -17,6 +17,7 @@ mod loss;
 mod other_files;
 mod overlap;
 pub(crate) mod procedures;
+mod removals;
 mod start;
 mod undo;
 
@@ -27,8 +28,9 @@ use std::sync::Arc;
 use crate::change::{self, Change, Changed, Goal, Lease, Lineage, Node, Origin, Preview};
 use crate::event::Observer;
 use crate::migrate::layout_file::confirmed_in;
-use crate::model::Finding;
 use crate::model::change::Losses;
+use crate::model::{Finding, GroupId};
+use crate::node::describe_groups;
 use crate::node::logs::NodeLogs;
 use crate::store::journal::resolved;
 use crate::store::open::kept_log;
@@ -114,8 +116,19 @@ pub enum Error {
     OtherStateMachine(PathBuf),
     #[error("the only log is {}, which is named like a copy, so the node may have lost its log", .0.display())]
     OnlyCopy(PathBuf),
-    #[error("the old files of change {number} ({command}) may have entries that the node lacks")]
-    NotContinued { number: u64, command: String },
+    #[error(
+        "the old files of change {number} ({command}) may have entries that the node lacks{}",
+        in_groups(groups)
+    )]
+    NotContinued { number: u64, command: String, groups: Vec<GroupId> },
+}
+
+/// Ends a message about these `groups`, if they have names.
+fn in_groups(groups: &[GroupId]) -> String {
+    if groups.iter().all(|group| group.name().is_none()) {
+        return String::new();
+    }
+    format!(", in {}", describe_groups(groups))
 }
 
 impl From<StoreError> for Error {

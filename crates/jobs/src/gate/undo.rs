@@ -1,5 +1,6 @@
 //! Judges what is done with the old files of earlier changes: bringing them back, and deleting them.
 
+use std::collections::BTreeSet;
 use std::hash::Hash;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use crate::gate::loss::{by_group, has_reliable_extent};
 use crate::store::redb::described::ConfirmedLayout;
 
 use crate::gate::overlap::Overlap;
+use crate::gate::removals::{Removals, cannot_lose_a_group};
 use crate::gate::{Error, Forgone, Gate, Judged, later_state};
 use crate::live;
 use crate::model::change::Losses;
@@ -65,8 +67,9 @@ fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
         return change.journal.position == Some(position([&current.node]));
     };
     let logs = by_group(&current.node);
-    ends.iter().all(|end| {
-        let group = end.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
+    let id_of = |end: &GroupEnd| end.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
+    let has_reached = |end: &&GroupEnd| {
+        let group = id_of(end);
         let Some((term, index)) = logs.get(&group).and_then(|log| log.recency()) else {
             return false;
         };
@@ -82,7 +85,12 @@ fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
         term.0 >= end.term
             && missing.is_none_or(may_be_replaced)
             && same_index.is_none_or(|found| found.head.term.0 >= end.term)
-    })
+    };
+    let ended = Vec::from_iter(ends.iter().filter(|end| !has_reached(end)).map(id_of));
+    // The journal does not say how many groups had been removed before the change.
+    let are_gone = ended.iter().all(|group| !logs.contains_key(group));
+    ended.is_empty()
+        || are_gone && Removals::of(current).is_some_and(|removals| removals.explain(0, &ended))
 }
 
 /// Whether `new` lacks only uncommitted entries at the end of the `old` log, which a later leader has replaced.
@@ -104,6 +112,36 @@ fn is_tail_replaced(kept: &ReadLog, old: &Log, new: &Log, overlap: &Overlap) -> 
         && !is_alone
         && old.committed_index() < Some(first)
         && is_uncommitted
+}
+
+/// What the logs that are newer than a change show about the groups of a node.
+#[derive(Default)]
+struct GroupHistory {
+    /// A node that was rolled back has this evidence in its old files.
+    removals: Vec<Removals>,
+    /// The groups of the old files that the application has removed, and that have not returned.
+    gone: BTreeSet<GroupId>,
+}
+
+fn not_continued(change: &Recorded, groups: Vec<GroupId>) -> Error {
+    Error::NotContinued { number: change.number, command: change.journal.command.clone(), groups }
+}
+
+/// Whether the group `new` of `current` continues the group `log` of the `old` files.
+fn is_continued(
+    (old, log): (&ReadLog, &Log),
+    (current, new): (&ReadLog, &Log),
+    observer: &mut dyn Observer,
+) -> Result<bool, StoreError> {
+    // The server may have trimmed all entries that the two logs had in common.
+    let overlap = Overlap::of(old, log, current, observer)?;
+    let is_behind = log.last.is_some_and(|last| last.index > end_of(new))
+        || (!overlap.has_last && new.recency() < log.recency());
+    // A repair may have corrected a payload.
+    if overlap.other_commands > 1 {
+        return Ok(false);
+    }
+    Ok(!is_behind && !overlap.has_other_term || is_tail_replaced(old, log, new, &overlap))
 }
 
 /// What the `changes` have replaced, the newest first. A redb log among them may need a layout to be recognised.
@@ -237,7 +275,8 @@ impl Gate<'_> {
     }
 
     /// Refuses to delete old files that may hold the only copy of an entry. The server may be running,
-    /// and is then read with the `live` options. `changes` are those whose files would go.
+    /// and is then read with the `live` options. `changes` are those whose files would go. Returns the
+    /// groups that only these files have, because the application has removed them.
     ///
     /// # Errors
     /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy` or `NotContinued`, or if a file cannot
@@ -248,7 +287,7 @@ impl Gate<'_> {
         changes: &[Recorded],
         live: &live::Options,
         observer: &mut dyn Observer,
-    ) -> Result<(), Error> {
+    ) -> Result<Vec<GroupId>, Error> {
         let applied = changes.iter().rev().filter(|change| change.status == Status::Applied);
         let layout = ConfirmedLayout::choose(
             applied.filter_map(|change| change.journal.redb_layout.clone()),
@@ -263,7 +302,7 @@ impl Gate<'_> {
         changes: &[Recorded],
         live: &live::Options,
         observer: &mut dyn Observer,
-    ) -> Result<(), Error> {
+    ) -> Result<Vec<GroupId>, Error> {
         let old_logs = kept_parts(self.fs.as_ref(), changes);
         let report = self.verify_before_deletion(self.path, &old_logs, live, observer)?;
         let mut is_running = is_locked(&report);
@@ -282,7 +321,7 @@ impl Gate<'_> {
                 && kept_bytes(self.fs.as_ref(), std::slice::from_ref(it)) > 0
         };
         if self.allowed.entries || !changes.iter().any(|it| has_old_files(&it)) {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let fs = if is_running {
             let source =
@@ -293,19 +332,17 @@ impl Gate<'_> {
         };
         let now = fs.map(|fs| self.read(&fs, self.path, Level::Quick, observer)).transpose()?;
         let mut later = now.unwrap_or_default();
+        let mut history = GroupHistory::default();
+        history.removals.extend(later.furthest().and_then(Removals::of));
         for change in changes.iter().rev().filter(has_old_files) {
             // A conversion keeps the end of the log, whatever else it leaves out.
             let has_accepted_loss = change.journal.loses_entries
                 && !change.journal.is_conversion()
                 && node.undoing(change).is_none();
-            let is_safe = if has_accepted_loss {
-                has_reached_result(change, later.furthest())
-            } else {
-                self.is_continued(node, change, later.furthest(), observer)?
-            };
-            if !is_safe {
-                let command = change.journal.command.clone();
-                return Err(Error::NotContinued { number: change.number, command });
+            if !has_accepted_loss {
+                self.require_continuation(node, change, later.furthest(), &mut history, observer)?;
+            } else if !has_reached_result(change, later.furthest()) {
+                return Err(not_continued(change, Vec::new()));
             }
             // That consent covers all that the node had then, so earlier logs are compared with that.
             if has_accepted_loss && let Some(given_up) = node.kept_logs(change, self.open).pop() {
@@ -313,9 +350,10 @@ impl Gate<'_> {
                 if !later.furthest().is_some_and(|log| has_reliable_extent(&log.node)) {
                     break;
                 }
+                history.removals = Vec::from_iter(later.furthest().and_then(Removals::of));
             }
         }
-        Ok(())
+        Ok(Vec::from_iter(history.gone))
     }
 
     /// Fails if the log at `path` has errors. A log that a running server has locked is not checked.
@@ -394,36 +432,43 @@ impl Gate<'_> {
         Ok(self.read_alone(path, observer)?.read.pop())
     }
 
-    /// Whether `current` continues each log that `change` has replaced.
-    fn is_continued(
+    /// Fails unless `current` continues each group that `change` has replaced, or the application has removed it.
+    fn require_continuation(
         &self,
         node: &Node,
         change: &Recorded,
         current: Option<&ReadLog>,
+        history: &mut GroupHistory,
         observer: &mut dyn Observer,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<(), Error> {
         for kept in node.kept_logs(change, self.open) {
             let old = self.read_predecessor(&kept.kept, current, observer)?;
             let Some(old) = old.filter(|it| has_reliable_extent(&it.node)) else { continue };
-            let Some(current) = current else { return Ok(false) };
+            let Some(current) = current else { return Err(not_continued(change, Vec::new())) };
             let by_group = by_group(&current.node);
+            let mut ended = Vec::new();
+            let mut continues_any = false;
             for log in old.node.logs.iter().filter(|log| log.last.is_some()) {
-                let Some(new) = by_group.get(&log.group) else { return Ok(false) };
-                // The server may have trimmed all entries that the two logs had in common.
-                let overlap = Overlap::of(&old, log, current, observer)?;
-                let is_behind = log.last.is_some_and(|last| last.index > end_of(new))
-                    || (!overlap.has_last && new.recency() < log.recency());
-                // A repair may have corrected a payload.
-                if overlap.other_commands > 1 {
-                    return Ok(false);
-                }
-                if (is_behind || overlap.has_other_term)
-                    && !is_tail_replaced(&old, log, new, &overlap)
-                {
-                    return Ok(false);
+                match by_group.get(&log.group) {
+                    Some(new) if is_continued((&old, log), (current, new), observer)? => {
+                        continues_any = true;
+                    }
+                    _ => ended.push(log.group.clone()),
                 }
             }
+            if continues_any && !change.journal.loses_entries && cannot_lose_a_group(current) {
+                ended.retain(|group| by_group.contains_key(group) || group.name().is_none());
+            }
+            let removed_before = old.opened.store.removed_groups();
+            if !ended.is_empty()
+                && !history.removals.iter().any(|log| log.explain(removed_before, &ended))
+            {
+                return Err(not_continued(change, ended));
+            }
+            let named = old.node.logs.iter().map(|log| &log.group).filter(|id| id.name().is_some());
+            history.gone.extend(named.filter(|group| !by_group.contains_key(group)).cloned());
+            history.removals.extend(Removals::of(&old));
         }
-        Ok(true)
+        Ok(())
     }
 }

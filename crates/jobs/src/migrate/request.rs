@@ -254,6 +254,11 @@ impl Request {
                 .findings
                 .extend(rollback_gaps.as_deref().and_then(rollback::warning_about_start));
         }
+        outcome.findings.extend(rollback::warning_about_snapshots(
+            Source::of(opened),
+            &options,
+            &rollback,
+        )?);
         let vote_warning =
             if lacks_term && reports_missing_term(&outcome) { Some(NO_VOTE) } else { None };
         Ok(Listed { outcome, unconfirmed, rollback_gaps, vote_warning })

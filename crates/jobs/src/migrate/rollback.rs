@@ -13,7 +13,8 @@ mod forecast;
 mod node;
 
 use crate::migrate::{LossName, Options, Request, Source, layout_file};
-use crate::model::GroupId;
+use crate::model::{Finding, GroupId, Rule, Severity};
+use crate::node::describe_groups;
 use crate::store::embedded::{Forecast, Instructions, USE_IMPORT_FROM, WayBack, stores_no_marks};
 use crate::store::redb::described::LogLayout;
 use crate::store::{Format, StoreError};
@@ -136,6 +137,27 @@ pub(super) fn harmless_losses(
         }
     }
     Ok(vec![LossName::SnapshotMarker, LossName::CommitIndex])
+}
+
+/// The warning for a rollback that leaves out snapshots which the state machine may still need.
+pub(super) fn warning_about_snapshots(
+    source: Source<'_>,
+    options: &Options,
+    instructions: &Instructions,
+) -> Result<Option<Finding>, StoreError> {
+    let Some(as_redb) = view(source, options, instructions) else { return Ok(None) };
+    let mut groups = as_redb.unproven_snapshots()?;
+    groups.retain(|group| options.group.as_ref().is_none_or(|chosen| chosen == group));
+    if groups.is_empty() {
+        return Ok(None);
+    }
+    let found = format!(
+        "the application's tables have no place for the last snapshot of {}, and raftlog cannot confirm \
+         that the state machine has applied it. Keep the FastLog until the application has started with \
+         its data. If data is missing, run the application on that FastLog once, and repeat the rollback",
+        describe_groups(&groups)
+    );
+    Ok(Some(Finding::note(Rule::STATE_MISMATCH, found).as_severity(Severity::Warning)))
 }
 
 /// The first group that is copied. Its layout applies to all groups, because they share one file.

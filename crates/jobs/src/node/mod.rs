@@ -57,6 +57,20 @@ pub(crate) fn describe_group(group: &GroupId) -> String {
     group.name().map_or("unnamed group".to_owned(), |name| format!("group {name:?}"))
 }
 
+/// Names the first of these `groups`, and counts the others.
+#[doc(hidden)]
+pub fn describe_groups(groups: &[GroupId]) -> String {
+    const NAMES_MAX: usize = 8;
+    let names = groups.iter().filter_map(GroupId::name).map(|name| name.escape_debug().to_string());
+    let names = Vec::from_iter(names.take(NAMES_MAX)).join(", ");
+    match groups.len() {
+        _ if names.is_empty() => "the log".to_owned(),
+        1 => format!("group {names}"),
+        count if count > NAMES_MAX => format!("the groups {names} and {} more", count - NAMES_MAX),
+        _ => format!("the groups {names}"),
+    }
+}
+
 /// Everything that was read from the files of one node.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]

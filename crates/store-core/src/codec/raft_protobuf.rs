@@ -153,6 +153,12 @@ pub(crate) fn any_snapshot(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     })
 }
 
+/// Whether `value` is a whole `Snapshot` with data.
+pub(crate) fn snapshot_has_data(value: &[u8]) -> bool {
+    let is_data = |field| matches!(field, Ok((1, Field::Bytes([_, ..]))));
+    snapshot_metadata(value).is_none() && fields(value).any(is_data)
+}
+
 /// Like [`any_snapshot`], for the metadata alone.
 pub(crate) fn snapshot_metadata(value: &[u8]) -> Option<(LogId, Vec<u8>)> {
     let mut members = Vec::new();

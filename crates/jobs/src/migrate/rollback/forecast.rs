@@ -3,6 +3,8 @@
 //! The conversion records a forecast for each group. Since then, the application may have supplied a
 //! layout, created groups and written keys, so the rollback of a FastLog is also planned as it would be now.
 
+use std::sync::Arc;
+
 use crate::migrate::resolve::resolve_options;
 use crate::migrate::{Request, Source, rollback};
 use crate::model::{Finding, GroupId, IndexRange, LogIndex, LogState, Rule, Severity, Term};
@@ -11,8 +13,8 @@ use crate::store::embedded::{
     Forecast, GroupLayout, Instructions, RollbackGap, RollbackRoute, WayBack,
 };
 use crate::store::redb::described::{Obstacle, RecordedLayout, obstacles};
-use crate::store::redb::other_tables::{LogView, Whereabouts, whereabouts};
-use crate::store::{Format, Input, LogSource, Store, StoreError};
+use crate::store::redb::other_tables::{LogView, StateFile, Whereabouts, whereabouts};
+use crate::store::{Format, Input, LogSource, SinkOptions, Store, StoreError};
 use crate::vfs::Fs;
 
 /// The forecast for the `chosen` group of a redb log, or for all its groups.
@@ -48,7 +50,7 @@ pub(crate) fn is_refused_by_adapter(fs: &dyn Fs, store: &dyn Store) -> bool {
 /// raftlog cannot tell, or if the log is not an application's.
 pub fn rollback_gaps(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
     match opened.store.format() {
-        Format::FastLog => gaps_of_fastlog(opened),
+        Format::FastLog => gaps_of_fastlog(fs, opened),
         Format::Redb if !opened.store.unread().needs_layout() => {
             Some(before_conversion(fs, opened.store, None).ok()?.gaps())
         }
@@ -56,13 +58,15 @@ pub fn rollback_gaps(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>>
     }
 }
 
-fn gaps_of_fastlog(opened: Input<'_>) -> Option<Vec<RollbackGap>> {
+fn gaps_of_fastlog(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
     let store = opened.store;
     let request = Request::to(Format::Redb);
-    let instructions = match rollback::instructions(&request, Source::of(opened)) {
+    let mut instructions = match rollback::instructions(&request, Source::of(opened)) {
         Ok(instructions) => instructions,
         Err(error) => return Some(vec![gap_of(error, RollbackRoute::Layout)?]),
     };
+    instructions.file = state_file(fs, opened).map(Arc::new);
+    let own = WayBack::new(store, &SinkOptions::default());
     let mut recorded = None;
     let mut trial = Trial {
         opened,
@@ -73,7 +77,7 @@ fn gaps_of_fastlog(opened: Input<'_>) -> Option<Vec<RollbackGap>> {
     };
     let mut has_unforeseen_group = false;
     for group in store.groups().ok()? {
-        let state = store.state(&group).ok()?;
+        let state = own.completed_state(&group).ok()?;
         if let Some(gaps) = RollbackGap::all_of(&state, instructions.layout.clone()) {
             recorded.get_or_insert_with(Vec::new).extend(gaps);
         }
@@ -97,6 +101,12 @@ fn gaps_of_fastlog(opened: Input<'_>) -> Option<Vec<RollbackGap>> {
     Some(gaps)
 }
 
+/// The file that a split has given to the state machine, if it can be read.
+fn state_file(fs: &dyn Fs, opened: Input<'_>) -> Option<StateFile> {
+    let state = opened.app_files(fs)?.state.filter(|state| state.is_split)?;
+    StateFile::peek(fs, state.existing(fs)?).ok()
+}
+
 /// `None` for damage and I/O errors, which the check of the log reports.
 fn gap_of(error: StoreError, route: RollbackRoute) -> Option<RollbackGap> {
     match error {
@@ -115,7 +125,7 @@ struct Trial<'t> {
     instructions: &'t Instructions,
     /// What helps if the planner refuses.
     route: RollbackRoute,
-    /// Whether some records are in the file of the state machine, which is not read for a forecast.
+    /// Whether some records are in the file of the state machine.
     is_split: bool,
 }
 
@@ -151,11 +161,11 @@ impl Trial<'_> {
     fn plan(&self, store: &dyn Store) -> Result<Option<RollbackGap>, StoreError> {
         let options =
             resolve_options(self.request, Input { store, ..self.opened }, self.instructions)?;
-        if self.is_split {
+        if self.is_split && self.instructions.file.is_none() {
             return Ok(None);
         }
         let as_redb = WayBack::new(store, &options.sink).following(self.instructions.clone());
-        for group in store.groups()? {
+        for group in as_redb.groups()? {
             let state = as_redb.state(&group)?;
             if let Some(gap) = obstacles(&state).into_iter().find_map(gap_of_obstacle) {
                 return Ok(Some(gap));

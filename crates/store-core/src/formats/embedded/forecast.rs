@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::api::{Store, StoreError};
 use crate::formats::embedded::gaps::SharedFacts;
-use crate::formats::embedded::{Departure, RollbackGap};
+use crate::formats::embedded::{Departure, MarkExample, RollbackGap};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::leftovers::Leftovers;
 use raftlog_model::{GroupId, LogState};
@@ -14,6 +14,7 @@ use raftlog_vfs::Fs;
 #[derive(Debug, Default)]
 pub struct Forecast {
     groups: BTreeMap<GroupId, GroupForecast>,
+    purge_mark: Option<MarkExample>,
     /// See [`Departure::stranded_members`].
     pub stranded_members: Option<String>,
 }
@@ -37,13 +38,16 @@ impl Forecast {
         let Some((group, state)) = groups.first() else { return Ok(Forecast::default()) };
         let first = Departure::read(fs, source, group, state.clone())?;
         let mut forecast =
-            Forecast { groups: BTreeMap::new(), stranded_members: first.stranded_members() };
+            Forecast { stranded_members: first.stranded_members(), ..Forecast::default() };
         let mut shared = SharedFacts::default();
         let mut departures = Vec::new();
         for (position, (group, state)) in groups.iter().enumerate() {
             let departure = first.of_sibling(position, group, state.clone())?;
             departure.add_facts_to(&mut shared);
             departures.push((group, departure));
+        }
+        if groups.iter().any(|(group, _)| group.name().is_some()) {
+            forecast.purge_mark = shared.mark_example();
         }
         for (group, departure) in departures {
             let leftovers = departure.leftovers();
@@ -64,6 +68,7 @@ impl Forecast {
         let mut note = RedbNote::read(&state.note);
         note.rollback_gaps = Some(gaps.clone());
         note.leftovers.clone_from(leftovers);
+        note.purge_mark.clone_from(&self.purge_mark);
         state.note = note.write();
     }
 }

@@ -1,5 +1,6 @@
 //! Says at the conversion which rollback will work, and what it will need that raftlog does not know.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -10,15 +11,16 @@ use crate::codec::{Flavor, ValueCodec};
 use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::{self, USE_EXPORT_TO, USE_IMPORT_FROM};
 use crate::formats::embedded::rows::entry_at;
+use crate::formats::embedded::siblings;
 use crate::formats::embedded::way_back::old_records::OldRecords;
-use crate::formats::embedded::{GroupLayout, KeyNote, Marks, Record, RustLibrary};
+use crate::formats::embedded::{GroupLayout, KeyNote, MarkExample, Marks, Record, RustLibrary};
 use crate::formats::redb::described::{LogLayout, RecordedLayout};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::ends::{COMPARED_GROUPS_MAX, refresh_after};
 use crate::formats::redb::other_tables::leftovers::Leftovers;
 use crate::formats::redb::other_tables::stale::Change;
 use crate::formats::redb::other_tables::{
-    RedbFile, Row, is_key_of_raftlog, is_log_key, rows_of_small_tables,
+    RedbFile, Row, Whereabouts, is_key_of_raftlog, is_log_key, rows_of_small_tables,
 };
 use crate::formats::redb::words::{Words, parts_of_key};
 use raftlog_model::{GroupId, IndexRange, LogId, LogIndex, LogState, StableValue, Term};
@@ -96,7 +98,7 @@ impl RollbackGap {
         let note = RedbNote::read(&state.note);
         let layout = GroupLayout::of(state);
         let has_supplied_layout = supplied.is_some();
-        let was_converted = note.left_with.is_some() || !note.seen.is_empty();
+        let was_converted = note.has_examples();
         let mut gaps = match note.rollback_gaps {
             // The application may have added a key since.
             Some(gaps) if gaps.is_empty() && is_in_hashicorp_encoding(state) => {
@@ -121,7 +123,7 @@ impl RollbackGap {
             });
         } else if let Some(layout) = layout {
             // The application may have declared a key since.
-            gaps.retain(|gap| gap.record().is_none_or(|record| layout.is_guessed(state, record)));
+            gaps.retain(|gap| gap.record().is_none_or(|record| layout.lacks_key(state, record)));
         }
         Some(gaps)
     }
@@ -157,6 +159,15 @@ pub fn stores_no_marks(state: &LogState) -> bool {
 }
 
 impl GroupLayout {
+    /// Whether a rollback would need the key of `record`, and could only guess it.
+    fn lacks_key(&self, state: &LogState, record: Record) -> bool {
+        // The purge mark stands for a snapshot that has gone into the file of the state machine.
+        let is_spare = record == Record::Snapshot
+            && self.key_note(Record::Purged).is_some_and(|key| !key.assumed)
+            && RedbNote::read(&state.note).other_tables == Some(Whereabouts::SplitOff);
+        self.is_guessed(state, record) && !is_spare
+    }
+
     /// The gaps for the records whose keys neither the file nor the application has shown.
     fn unknown_keys(&self, state: &LogState) -> Vec<RollbackGap> {
         let mut records = vec![Record::Vote];
@@ -173,7 +184,7 @@ impl GroupLayout {
         if !has_snapshot {
             records.push(Record::Purged);
         }
-        records.retain(|record| self.is_guessed(state, *record));
+        records.retain(|record| self.lacks_key(state, *record));
         let gap = |record: Record| {
             let role = record.role();
             let otherwise = if self.is_protobuf() {
@@ -202,6 +213,14 @@ pub(super) struct SharedFacts {
     marks: SharedEncodings,
     /// Whether a group has compacted with only a purge mark.
     keeps_snapshots_elsewhere: bool,
+    /// The roles of the records that some group has stored.
+    stored: BTreeSet<&'static str>,
+}
+
+impl SharedFacts {
+    pub(super) fn mark_example(&self) -> Option<MarkExample> {
+        self.marks.example()
+    }
 }
 
 /// A group that is about to leave its redb file.
@@ -314,6 +333,13 @@ impl<'d> Departure<'d> {
 
     /// Adds what this group shows about its store.
     pub(super) fn add_facts_to(&self, shared: &mut SharedFacts) {
+        if let Some(layout) = GroupLayout::of(&self.state)
+            && siblings::is_model(&layout, &RedbNote::read(&self.state.note))
+        {
+            let is_stored =
+                |record: &Record| siblings::shown_key(&layout, &self.state, *record).is_some();
+            shared.stored.extend(Record::ALL.into_iter().filter(is_stored).map(Record::role));
+        }
         let Some((layout, state)) = self.for_raft_rs() else { return };
         if let Some(old) = OldRecords::of(&layout, &state, None) {
             old.add_marks_to(&mut shared.marks);
@@ -340,7 +366,10 @@ impl<'d> Departure<'d> {
                 gaps.push(RollbackGap { follows_purge: gap.follows_purge(), ..lacks_field });
             }
         } else if let Some(layout) = GroupLayout::of(&state) {
-            gaps.extend(layout.unknown_keys(&state));
+            let is_unknown = |gap: &RollbackGap| {
+                gap.role.as_deref().is_none_or(|role| !shared.stored.contains(role))
+            };
+            gaps.extend(layout.unknown_keys(&state).into_iter().filter(is_unknown));
             if shared.keeps_snapshots_elsewhere && state.snapshot.is_none() {
                 gaps.retain(|gap| gap.record() != Some(Record::Snapshot));
             }

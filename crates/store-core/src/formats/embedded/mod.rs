@@ -24,6 +24,7 @@ pub(crate) mod raft_rs;
 mod records;
 mod restart;
 mod rows;
+mod siblings;
 
 mod way_back;
 
@@ -50,7 +51,7 @@ pub use own_records::{Boundaries, is_interpreted};
 #[doc(hidden)]
 pub use places::RedbPlace;
 #[doc(hidden)]
-pub use purge_record::read_purge_record;
+pub use purge_record::{MarkExample, read_purge_record};
 #[doc(hidden)]
 pub use raft_rs::USE_IMPORT_FROM;
 pub(crate) use records::current_candidate;
@@ -63,6 +64,8 @@ pub(crate) use rows::entry_at;
 pub use rows::sample_rows;
 #[doc(hidden)]
 pub use rows::{sample_vote, with_lookup};
+#[doc(hidden)]
+pub use siblings::{Siblings, is_new_group};
 
 pub use way_back::WayBack;
 #[doc(hidden)]

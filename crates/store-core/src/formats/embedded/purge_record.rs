@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
+
 use crate::codec::Flavor;
 use crate::codec::raft_protobuf::{snapshot_metadata, write_snapshot_metadata};
 use crate::formats::redb::agreement::{Agreement, LogFacts, agreement, agreement_at_conversion};
@@ -123,12 +125,26 @@ pub fn read_purge_record(bytes: &[u8], state: &LogState) -> Option<LogId> {
     readings.find(|id| agreement(id.index, Some(id.term), log) == Agreement::Confirmed)
 }
 
+/// The purge mark that a store would write for [`MarkExample::ID`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MarkExample {
+    key: String,
+    value: Vec<u8>,
+}
+
+impl MarkExample {
+    /// No two encodings have the same bytes for these numbers.
+    const ID: LogId = LogId { index: LogIndex(70_000), term: Term(300) };
+}
+
 /// For the key of each purge mark, the encodings that all groups of a FastLog agree with.
 #[derive(Default)]
 pub(super) struct SharedEncodings {
     by_key: BTreeMap<Vec<u8>, Vec<Encoding>>,
     /// The keys under which some group has a mark that its log confirms.
     confirmed: BTreeSet<Vec<u8>>,
+    /// The keys that the application or the operator has declared.
+    declared: BTreeSet<Vec<u8>>,
 }
 
 impl SharedEncodings {
@@ -149,6 +165,28 @@ impl SharedEncodings {
         } else {
             shared.retain(|encoding| own.contains(encoding));
         }
+    }
+
+    pub(super) fn add_example(&mut self, MarkExample { key, value }: &MarkExample) {
+        let shared = self.by_key.entry(key.clone().into_bytes()).or_insert_with(Encoding::all);
+        shared.retain(|encoding| encoding.read(value) == Some(MarkExample::ID));
+        self.confirmed.insert(key.clone().into_bytes());
+    }
+
+    /// `None` unless the groups have confirmed exactly one key and one encoding.
+    pub(super) fn example(&self) -> Option<MarkExample> {
+        let [key] = Vec::from_iter(&self.confirmed)[..] else { return None };
+        let value = write(self.by_key.get(key)?, Flavor::Eraftpb, MarkExample::ID, &[])?;
+        Some(MarkExample { key: String::from_utf8(key.clone()).ok()?, value })
+    }
+
+    pub(super) fn declare(&mut self, key: &[u8]) {
+        self.declared.insert(key.to_vec());
+    }
+
+    /// Whether a mark that reads as a `SnapshotMetadata` is one. That is the documented form of a declared key.
+    fn is_settled(&self, key: &[u8]) -> bool {
+        self.is_confirmed(key) || self.declared.contains(key)
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &[u8]> {
@@ -189,33 +227,36 @@ impl MarkWriter<'_> {
         }
         let members = if has_members(old) { self.members } else { &[] };
         // Both messages also have the same bytes for a new mark whose index equals its term.
-        if may_be_entry(key, old) && !self.shared.is_confirmed(key) && id.index.0 != id.term.0 {
+        if may_be_entry(key, old) && !self.shared.is_settled(key) && id.index.0 != id.term.0 {
             return None;
         }
-        self.write(&encodings, id, members)
+        write(&encodings, self.flavor, id, members)
     }
 
     /// `id` for a group that has no value under `key`. Unless other groups show an encoding, it is the
     /// metadata of a snapshot.
     pub(super) fn created(&self, key: &[u8], id: LogId) -> Option<Vec<u8>> {
         match self.shared.by_key.get(key) {
-            None => self.write(&[Encoding::Metadata], id, self.members),
-            Some(shared) if self.shared.is_confirmed(key) => self.write(shared, id, self.members),
+            None => write(&[Encoding::Metadata], self.flavor, id, self.members),
+            Some(shared) if self.shared.is_settled(key) => {
+                write(shared, self.flavor, id, self.members)
+            }
             Some(_) => None,
         }
     }
+}
 
-    fn write(&self, encodings: &[Encoding], id: LogId, members: &[u8]) -> Option<Vec<u8>> {
-        let mut results = Vec::new();
-        for encoding in encodings {
-            results.push(match encoding {
-                Encoding::Numbers(form) => form.write(id)?,
-                Encoding::Metadata => write_snapshot_metadata(self.flavor, id, members),
-            });
-        }
-        results.dedup();
-        results.pop().filter(|_| results.is_empty())
+/// `None` unless all `encodings` give the same bytes.
+fn write(encodings: &[Encoding], flavor: Flavor, id: LogId, members: &[u8]) -> Option<Vec<u8>> {
+    let mut results = Vec::new();
+    for encoding in encodings {
+        results.push(match encoding {
+            Encoding::Numbers(form) => form.write(id)?,
+            Encoding::Metadata => write_snapshot_metadata(flavor, id, members),
+        });
     }
+    results.dedup();
+    results.pop().filter(|_| results.is_empty())
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 mod named;
 pub(super) mod old_records;
 mod rows;
+mod snapshots;
 mod tables;
 
 use std::borrow::Cow;
@@ -15,20 +16,26 @@ use crate::api::{
     StoreError, batches_of, describe_group,
 };
 use crate::codec::ValueCodec;
+use crate::codec::raft_protobuf::snapshot_metadata;
 use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
 use crate::formats::embedded::rows::{read_entry, with_lookup};
 use crate::formats::embedded::way_back::named::Returning;
 use crate::formats::embedded::way_back::old_records::{NewRecord, OldRecords};
 use crate::formats::embedded::way_back::rows::Rows;
-use crate::formats::embedded::{GroupLayout, KeyRole, NamedKey, Record, RedbTables};
+use crate::formats::embedded::{
+    GroupLayout, KeyRole, NamedKey, Record, RedbTables, Siblings, is_new_group,
+};
 use crate::formats::redb::described::{self, Adapted, LogLayout, RecordedLayout, SCHEMA_NAME};
+use crate::formats::redb::layout::KeyForm;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{
-    LAYOUT_KEY, StateFile, ends, set_whereabouts, whereabouts,
+    LAYOUT_KEY, StateFile, ends, names_purge_mark, set_whereabouts, whereabouts,
 };
 use crate::formats::redb::{origin, schemas};
-use raftlog_model::{AsEntryRef, Entry, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{
+    AsEntryRef, Entry, GroupId, IndexRange, LogIndex, LogState, StableMap, StableValue,
+};
 use raftlog_vfs::parent_of;
 
 pub use named::with_hashicorp_keys;
@@ -44,7 +51,10 @@ pub struct WayBack<'s> {
     is_strict: bool,
     /// Whether the view is only compared with another log, so that no application reads its records.
     is_for_comparison: bool,
+    /// Whether a snapshot is left out if the application is not known to have a record for it.
+    omits_snapshots: bool,
     in_bytes: OnceLock<bool>,
+    siblings: OnceLock<Option<Siblings>>,
     mark_encodings: OnceLock<SharedEncodings>,
 }
 
@@ -102,7 +112,9 @@ impl<'s> WayBack<'s> {
             instructions,
             is_strict: true,
             is_for_comparison: false,
+            omits_snapshots: true,
             in_bytes: OnceLock::new(),
+            siblings: OnceLock::new(),
             mark_encodings: OnceLock::new(),
         }
     }
@@ -110,13 +122,91 @@ impl<'s> WayBack<'s> {
     /// Follows `instructions` in place of a layout in the options.
     #[doc(hidden)]
     pub fn following(self, instructions: Instructions) -> WayBack<'s> {
-        WayBack { instructions, ..self }
+        WayBack { omits_snapshots: !instructions.accepts_documented_keys, instructions, ..self }
+    }
+
+    /// The state of a group in FastLog, with what the other groups show about its tables and keys.
+    ///
+    /// # Errors
+    /// If that state cannot be read.
+    #[doc(hidden)]
+    pub fn completed_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+        let mut state = self.store.state(group)?;
+        let siblings = self.siblings.get_or_init(|| {
+            let with_state = |group| self.store.state(&group).ok().map(|state| (group, state));
+            Siblings::of(self.store.groups().ok()?.into_iter().filter_map(with_state))
+        });
+        if let Some(siblings) = siblings {
+            siblings.complete(&mut state);
+        }
+        Ok(state)
+    }
+
+    /// The state of a group with the records that its application would have stored.
+    fn told_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+        let mut state = self.declared_state(group)?;
+        self.omit_spare_snapshot(group, &mut state)?;
+        // Where groups share their tables, only a row shows that an empty group exists.
+        if let Some(layout) = GroupLayout::of(&state).filter(GroupLayout::is_protobuf)
+            && state.hard.term.is_none()
+            && state.bounds.is_none()
+            && is_new_group(group, &state)
+            && !layout.is_guessed(&state, Record::Vote)
+        {
+            let key = layout.key(&state, Record::Vote);
+            state.stable.entry(key).or_insert_with(|| StableValue::bytes(&[]));
+        }
+        Ok(state)
+    }
+
+    /// Whether a group has nothing to store, and no table of its own that would show it.
+    fn leaves_no_trace(&self, group: &GroupId) -> bool {
+        let is_empty = |state: &LogState| state.bounds.is_none() && state.hard.term.is_none();
+        if !self.store.state(group).is_ok_and(|state| is_empty(&state)) {
+            return false;
+        }
+        let Ok(state) = self.told_state(group) else { return false };
+        let note = RedbNote::read(&state.note);
+        let shares_tables = match note.described {
+            Some(description) => description.log_tables().around.is_none(),
+            None => note.layout.is_some_and(|layout| layout.logs.key == KeyForm::Pair),
+        };
+        shares_tables
+            && is_new_group(group, &state)
+            && state.compacted.is_none()
+            && state.stable.is_empty()
+    }
+
+    /// The rows that the file of the state machine has for a group of raft-rs in the tables of its log.
+    fn records_in_file(
+        &self,
+        group: &GroupId,
+        layout: &GroupLayout,
+        state: &LogState,
+    ) -> Result<Option<StableMap>, StoreError> {
+        let Some(file) = self.instructions.file.as_ref().filter(|_| layout.is_protobuf()) else {
+            return Ok(None);
+        };
+        let mut rows = file.records(&layout.tables.confs, group)?;
+        if is_new_group(group, state) {
+            let note = RedbNote::read(&state.note);
+            // A mark is from an earlier life of the group, unless the application keeps it up to date.
+            let is_current = |mark: &[u8]| {
+                state.compacted.is_some_and(|start| match snapshot_metadata(mark) {
+                    Some((id, _)) => id == start,
+                    None => described::holds_number(mark, start.index.0),
+                })
+            };
+            let is_mark = |key: &[u8]| names_purge_mark(key) || note.has_mark_at(key);
+            rows.retain(|key, value| !is_mark(key) || is_current(&value.bytes));
+        }
+        Ok(Some(rows))
     }
 
     /// The state of a group in FastLog, with what the user says about its keys.
-    fn told_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+    fn declared_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         let (mut state, Instructions { keys, file, .. }) =
-            (self.store.state(group)?, &self.instructions);
+            (self.completed_state(group)?, &self.instructions);
         state.stable.remove(LAYOUT_KEY);
         let layout = GroupLayout::in_store(&state, self.store, group);
         if let Some(layout) = layout.filter(|it| it.stores_no_commit(&state))
@@ -182,7 +272,8 @@ impl<'s> WayBack<'s> {
             ..SinkOptions::default()
         });
         let target = target.unwrap_or_default();
-        let first = store.groups()?.first().and_then(|group| store.state(group).ok());
+        let own = WayBack::new(store, &target);
+        let first = store.groups()?.first().and_then(|group| own.completed_state(group).ok());
         let records_layout = first.is_some_and(|it| RedbNote::read(&it.note).described.is_some());
         // A log that was born on FastLog is compared in the layout of the other file.
         let theirs =
@@ -195,8 +286,10 @@ impl<'s> WayBack<'s> {
         let keys = keys.into_iter().collect();
         let instructions =
             Instructions { layout, keys, accepts_documented_keys: true, ..Default::default() };
-        let mut view = WayBack::new(store, &target).following(instructions);
+        let mut view = own.following(instructions);
         view.is_for_comparison = true;
+        let has_snapshot = |group| other.state(group).is_ok_and(|state| state.snapshot.is_some());
+        view.omits_snapshots = !other.groups()?.iter().any(has_snapshot);
         view.in_bytes.get_or_init(|| is_raw);
         let is_refused =
             |group| matches!(view.program_state(group), Err(StoreError::Refused { .. }));
@@ -264,12 +357,10 @@ impl<'s> WayBack<'s> {
         }
         let mut shared = SharedEncodings::default();
         for group in self.store.groups()? {
-            let state = self.told_state(&group)?;
+            let state = self.declared_state(&group)?;
             let layout = GroupLayout::in_store(&state, self.store, &group);
             let Some(layout) = layout.filter(GroupLayout::is_protobuf) else { continue };
-            let file = self.instructions.file.as_ref();
-            let in_file =
-                file.map(|file| file.records(&layout.tables.confs, &group)).transpose()?;
+            let in_file = self.records_in_file(&group, &layout, &state)?;
             if let Some(old) = OldRecords::of(&layout, &state, in_file.as_ref()) {
                 old.add_marks_to(&mut shared);
             }
@@ -286,8 +377,7 @@ impl<'s> WayBack<'s> {
         state: &LogState,
         written_by: Option<&LogLayout>,
     ) -> Result<Option<NewRecord>, StoreError> {
-        let file = self.instructions.file.as_ref().filter(|_| layout.is_protobuf());
-        let in_file = file.map(|file| file.records(&layout.tables.confs, group)).transpose()?;
+        let in_file = self.records_in_file(group, layout, state)?;
         let Some(old) = OldRecords::of(layout, state, in_file.as_ref()) else { return Ok(None) };
         let shared = self.mark_encodings()?;
         let mark = match written_by {
@@ -310,7 +400,7 @@ impl<'s> WayBack<'s> {
 
     /// The encoding in which an adapter has stored the entries of a group.
     fn adapter(&self, group: &GroupId) -> Result<Option<GroupLayout>, StoreError> {
-        Ok(GroupLayout::in_store(&self.store.state(group)?, self.store, group))
+        Ok(GroupLayout::in_store(&self.completed_state(group)?, self.store, group))
     }
 
     fn row_at(
@@ -462,7 +552,9 @@ impl LogSource for WayBack<'_> {
     }
 
     fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
-        self.store.groups()
+        let mut groups = self.store.groups()?;
+        groups.retain(|group| !self.leaves_no_trace(group));
+        Ok(groups)
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {

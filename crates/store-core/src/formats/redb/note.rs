@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
-use crate::formats::embedded::{AnchorStamp, NodeRecord, PurgedMembership, RedbPlace, RollbackGap};
+use crate::formats::embedded::{
+    AnchorStamp, MarkExample, NodeRecord, PurgedMembership, RedbPlace, RollbackGap,
+};
 use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
@@ -87,6 +89,12 @@ pub struct RedbNote {
     /// The tables and records that the log had when it left redb.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seen: Vec<RedbPlace>,
+    /// The form of the purge marks of raft-rs, which outlasts the groups that have shown it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub purge_mark: Option<MarkExample>,
+    /// Whether [`RedbNote::has_shown_commit`] holds for another group of the same store.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sibling_has_shown_commit: bool,
     /// During a rollback: the purge mark, term and commit index of the FastLog. They are noted because
     /// a reader of the redb file may not find them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -149,7 +157,8 @@ pub struct KeyNote {
     /// Whether the value is wrapped in an `Option`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub option: bool,
-    /// Whether this is only the documented name, because nothing has shown the program's own.
+    /// Whether this is only the documented name, because nothing has shown the program's own. For the purge
+    /// mark of raft-rs: whether a split has found the key, and nobody has declared it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub assumed: bool,
 }
@@ -237,6 +246,8 @@ impl RedbNote {
             snapshot_is_metadata: other.snapshot_is_metadata,
             rollback_gaps: other.rollback_gaps,
             leftovers: other.leftovers,
+            purge_mark: other.purge_mark,
+            sibling_has_shown_commit: other.sibling_has_shown_commit,
             in_fastlog: other.in_fastlog,
             obstacles: other.obstacles,
             unrelated: other.unrelated,
@@ -250,9 +261,25 @@ impl RedbNote {
         both.is_some_and(|(snapshot, (first, _))| snapshot < first.saturating_sub(1))
     }
 
-    /// [`shows_commit`] for the log as it left redb.
+    /// [`shows_commit`] for the store as the log left it.
     pub fn has_shown_commit(&self) -> bool {
-        shows_commit(self.left_with.map(|(_, last)| last))
+        self.sibling_has_shown_commit || shows_commit(self.left_with.map(|(_, last)| last))
+    }
+
+    /// Whether the note describes a redb file that raftlog has read. A new group may have it from another.
+    pub fn has_examples(&self) -> bool {
+        self.left_with.is_some() || !self.seen.is_empty()
+    }
+
+    /// Whether the purge mark is noted to have this stable key.
+    pub fn has_mark_at(&self, key: &[u8]) -> bool {
+        let noted = self.keys.get("purged").and_then(|mark| mark.name.as_deref());
+        noted.is_some_and(|name| name.as_bytes() == key)
+    }
+
+    /// Whether nothing shows that the log was ever in another store.
+    pub fn is_of_new_log(&self) -> bool {
+        self.left_with.is_none() && self.source_end.is_none()
     }
 
     /// Returns the note with `format` as its file format. The format is recorded only if it differs

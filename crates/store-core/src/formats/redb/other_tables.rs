@@ -17,6 +17,7 @@ mod keep;
 mod kept;
 mod keys;
 pub(crate) mod leftovers;
+mod log_marks;
 mod seed;
 mod split;
 pub(crate) mod stale;
@@ -36,6 +37,8 @@ pub use keys::{
 };
 #[doc(hidden)]
 pub use keys::{LAYOUT_KEY, RESTART_KEY};
+#[doc(hidden)]
+pub use log_marks::MarkKey;
 
 #[doc(hidden)]
 pub use seed::Seed;
@@ -48,6 +51,7 @@ pub(crate) use {
     applied::{AppliedKeys, Row, rows_of_small_tables},
     file::RedbFile,
     keys::{is_key_of_raftlog, record_ends},
+    log_marks::names_purge_mark,
     split::has_only_tables_of,
 };
 

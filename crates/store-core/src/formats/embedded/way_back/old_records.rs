@@ -174,14 +174,20 @@ impl<'r> OldRecords<'r> {
 
     /// The key that the application or the operator has declared for the purge mark.
     pub fn declared_mark(&self) -> Option<Vec<u8>> {
-        let name = self.layout.key_note(Record::Purged)?.name.as_ref()?;
-        Some(self.layout.find_key(self.state, name))
+        let key = self.layout.key_note(Record::Purged).filter(|key| !key.assumed)?;
+        Some(self.layout.find_key(self.state, key.name.as_ref()?))
     }
 
     /// Adds what the purge marks of this group show about their encoding.
     pub fn add_marks_to(&self, shared: &mut SharedEncodings) {
         let named = self.boundaries.iter().filter(|record| record.topic == Topic::Purge);
         let declared = self.declared_mark();
+        if let Some(key) = &declared {
+            shared.declare(key);
+        }
+        if let Some(example) = &self.note.purge_mark {
+            shared.add_example(example);
+        }
         let unnamed = declared.as_deref().into_iter().chain([SNAPSHOT_METADATA]);
         for key in named.map(|record| record.key).chain(unnamed) {
             if let Some(old) = self.value(key) {
@@ -197,7 +203,9 @@ impl<'r> OldRecords<'r> {
         let writer =
             MarkWriter { state: self.state, shared, flavor: self.flavor, members: self.members() };
         let updated = |key: &[u8], old: &[u8]| match self.new_start() {
-            Some(start) => writer.rewritten(key, old, start),
+            Some(start) => {
+                writer.rewritten(key, old, start).or_else(|| self.maintained(key, start))
+            }
             None => Some(old.to_vec()),
         };
         let declared = self.declared_mark();
@@ -229,6 +237,27 @@ impl<'r> OldRecords<'r> {
             }
         }
         Ok(mark.or_else(|| self.first_mark(&writer)))
+    }
+
+    /// The mark that the application itself has written into the file of its state machine, after a split
+    /// had taken the old one out.
+    fn maintained(&self, key: &[u8], start: LogId) -> Option<Vec<u8>> {
+        let value = &self.in_file?.get(key)?.bytes;
+        let is_current = Boundary { topic: Topic::Purge, key, value }.holds(start.index.0);
+        (is_current && self.state.stable.contains_key(key)).then(|| value.to_vec())
+    }
+
+    /// The key of the purge mark, if a rollback can write it and the store has shown no record of a snapshot.
+    pub fn only_mark(&self, shared: &SharedEncodings) -> Option<Vec<u8>> {
+        let of_adapter = self.layout.key(self.state, Record::Snapshot);
+        let is_own_snapshot = |record: &Boundary<'_>| {
+            let is_moved = self.in_file.is_some_and(|rows| rows.contains_key(record.key));
+            record.topic == Topic::Snapshot && (record.key != of_adapter || is_moved)
+        };
+        if self.note.left_snapshot.is_some() || self.boundaries.iter().any(is_own_snapshot) {
+            return None;
+        }
+        Some(self.current_mark(shared).ok()??.key)
     }
 
     /// The mark of a group that had none in redb, under the key and in the encoding that the other groups

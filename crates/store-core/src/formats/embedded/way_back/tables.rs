@@ -19,7 +19,7 @@ impl WayBack<'_> {
         }
         let groups = self.store.groups()?;
         for group in groups.iter().filter(|group| chosen.is_none_or(|one| one == *group)) {
-            let Ok(state) = self.store.state(group) else { continue };
+            let Ok(state) = self.completed_state(group) else { continue };
             if let Some(returning) = self.described(group)? {
                 let mut names = [&self.tables.logs, &self.tables.records].into_iter().flatten();
                 let Some(name) = names.find(|name| !returning.has_table(name)) else { continue };
@@ -91,9 +91,10 @@ impl WayBack<'_> {
             tables: self.tables.clone(),
             in_bytes,
             mark_encodings: Default::default(),
+            siblings: Default::default(),
             ..*self
         };
-        let (own, written) = (self.store.state(&group)?, view.state(&group)?);
+        let (own, written) = (self.completed_state(&group)?, view.state(&group)?);
         let note = RedbNote::read(&own.note);
         let is_converted =
             note.left_with.is_some() && (note.described.is_some() || !note.tables_unknown);

@@ -150,6 +150,12 @@ impl RecordedLayout {
                 .is_some()
     }
 
+    /// Whether `layout` has a place for a purge mark, and none for a snapshot.
+    pub(in crate::formats) fn has_only_purge_mark(layout: &LogLayout) -> bool {
+        let description = RecordedLayout::new(layout.clone(), BTreeMap::new());
+        layout.has_purge_mark() && description.record_for(AdapterRecord::Snapshot).is_none()
+    }
+
     /// The record that has the numbers of a record of an adapter, or else its name.
     pub(super) fn record_for(&self, own: AdapterRecord) -> Option<&Record> {
         // A row with only the term is not the vote.
@@ -241,9 +247,11 @@ impl RecordedLayout {
         let mut whole = BTreeMap::new();
         for own in AdapterRecord::ALL {
             // The adapter for raft-rs does not update this record, so the layout's fields must.
+            // A mark that nobody has declared is a row like any other.
             if own == AdapterRecord::Purged
                 && adapter.codec().is_of_raft_rs()
-                && self.layout.has_purge_mark()
+                && (self.layout.has_purge_mark()
+                    || adapter.key_note(own).is_some_and(|key| key.assumed))
             {
                 continue;
             }

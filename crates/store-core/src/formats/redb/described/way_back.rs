@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{RedbFormat, StoreError};
 use crate::codec::{Encoding, ValueCodec};
-use crate::formats::embedded::GroupLayout;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
+use crate::formats::embedded::{GroupLayout, is_new_group};
+use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::fit::EntryReader;
 use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Role};
@@ -194,8 +195,14 @@ impl Returning {
             }
             (in_file, self.format) = (groups.remove(group).unwrap_or_default(), file.format());
         }
+        // A group that has returned must not get the records of its earlier life. Only the application can
+        // have written a record that raftlog cannot read.
+        let is_new = adapted.is_some() && is_new_group(group, &self.state);
+        let may_be_current =
+            |record: &Record| !is_new || record.fields.values().any(Field::is_unknown);
         in_file.retain(|key, _| {
-            description.layout.record(key).is_some_and(|it| description.keeps(it))
+            let record = description.layout.record(key);
+            record.is_some_and(|record| description.keeps(record) && may_be_current(record))
         });
         for record in &description.layout.records {
             let key = record.stable_key();

@@ -1,6 +1,7 @@
 //! Turns the entries and records of a described log into the rows of its tables.
 
 use crate::formats::redb::described::key::KeyPattern;
+use crate::formats::redb::described::layout::Record;
 use crate::formats::redb::described::recorded::{RecordedLayout, table_names};
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::write::{TargetTable, Transaction};
@@ -35,7 +36,21 @@ impl Writer {
         let layout = &description.layout;
         let names_group =
             |table: &str, key: &KeyPattern| key.has_group() || table_names(table).around.is_some();
+        // The application may find its groups by their tables, and this one has only rows of the state machine.
+        let is_removed = group.name().is_some()
+            && state.bounds.is_none()
+            && !state.stable.is_empty()
+            && !state.stable.keys().any(|key| description.is_log_key(key));
         for (name, types) in &description.types {
+            let has_row = |record: &Record| {
+                record.table == *name && state.stable.contains_key(&record.stable_key())
+            };
+            if is_removed
+                && table_names(name).around.is_some()
+                && !layout.records.iter().any(has_row)
+            {
+                continue;
+            }
             let Some(target) = table(name, types, group) else { continue };
             transaction.begin_table(target);
             for record in layout.records.iter().filter(|record| record.table == *name) {

@@ -2,7 +2,7 @@
 //! on FastLog, and a store that gets them back unchanged does not see its newest entries.
 
 use crate::api::LogSource;
-use crate::formats::embedded::{GroupLayout, entry_at};
+use crate::formats::embedded::{GroupLayout, Record, entry_at, raft_rs};
 use crate::formats::redb::described::{Part, RecordedLayout, holds_number, with_number};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::applied::Row;
@@ -39,6 +39,14 @@ pub(crate) fn refresh_after(
     if let Some(description) = RecordedLayout::of(state) {
         for (record, parts) in description.undescribed(&state.stable) {
             let (key, name) = (record.stable_key(), record.key.as_bytes());
+            // Node ids may be equal to any index.
+            let is_members = |value: &StableValue| {
+                raft_rs::is_record(Record::Members, &key, &value.bytes)
+                    && !raft_rs::is_opaque(Record::Members, &value.bytes)
+            };
+            if record.fields.is_empty() && state.stable.get(&key).is_some_and(is_members) {
+                continue;
+            }
             let own_name = if record.is_of_log() { b"" } else { name };
             let stored = state.stable.get(&key).filter(|_| record.fields.is_empty());
             let stored = stored.map(|value| (&key[..], &*value.bytes));

@@ -9,17 +9,19 @@ use std::time::Duration;
 
 use crate::api::{Format, Names, RedbFormat, RedbSchema, SinkOptions, Store, StoreError};
 use crate::containers::btree::PageBuffer;
+use crate::formats::embedded::is_new_group;
 use crate::formats::redb::described::RecordedLayout;
-use crate::formats::redb::layout::Layout;
+use crate::formats::redb::layout::{KeyForm, Layout};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::applied::{Row, rows_of_small_tables};
 use crate::formats::redb::other_tables::ends;
 use crate::formats::redb::other_tables::join::described::DescribedJoin;
 use crate::formats::redb::other_tables::kept::{KeptTables, compare_written};
 use crate::formats::redb::other_tables::keys::{Applied, LogKeys, applied};
+use crate::formats::redb::other_tables::log_marks::is_of_removed_log;
 use crate::formats::redb::other_tables::view::LogView;
 use crate::formats::redb::other_tables::{Progress, StateFile};
-use crate::formats::redb::schema::AssignedTables;
+use crate::formats::redb::schema::{AssignedTables, GroupTables};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::assign;
 use crate::formats::redb::stable;
@@ -43,6 +45,8 @@ pub struct Join {
     kept: KeptTables,
     /// For each group, its keys in the file that are not the log's, and the tables that hold keys.
     keys: BTreeMap<GroupId, (StableMap, Vec<Names>)>,
+    /// The state of each group that the log no longer has, apart from the application's own keys.
+    removed: BTreeMap<GroupId, LogState>,
     /// The last applied index of a single log, if the state machine keeps it in a table of its own.
     applied_elsewhere: Option<Applied>,
     /// The rows of small tables, which may describe the log.
@@ -102,6 +106,7 @@ impl Join {
                 schema,
                 layout: schema.layout.clone(),
                 keys: BTreeMap::new(),
+                removed: BTreeMap::new(),
                 applied_elsewhere: None,
                 gets_log_table: true,
                 has_purge_mark: false,
@@ -115,9 +120,12 @@ impl Join {
         }
         let (groups, mut gets_log_table) = (source.groups()?, false);
         let mut log_keys = BTreeMap::new();
+        let mut keys_of_any_log = LogKeys::new(schema.codec, &LogState::default());
         for group in &groups {
             let state = source.state(group)?;
-            log_keys.insert(group, LogKeys::new(schema.codec, &state));
+            let own = LogKeys::new(schema.codec, &state);
+            keys_of_any_log.extend(&own);
+            log_keys.insert(group, own);
             gets_log_table |=
                 state.bounds.is_some() || !target.had_no_table(&assigned.layout.logs.names, &state);
         }
@@ -129,6 +137,7 @@ impl Join {
         let has_log = assigned.logs().next().is_some();
         let mut has_purge_mark = false;
         let (mut keys, layout) = (BTreeMap::new(), assigned.layout);
+        let mut removed = BTreeMap::new();
         for (group, tables) in assigned.groups {
             let (records, buffer) = (&tables.record_tables, PageBuffer::default());
             let (mut stable, faults) =
@@ -138,11 +147,19 @@ impl Join {
             {
                 return Err(damage.into());
             }
-            let own = log_keys
-                .remove(&group)
-                .unwrap_or_else(|| LogKeys::new(schema.codec, &LogState::default()));
             has_purge_mark |= !has_log && stable.keys().any(|key| boundary_of(key).is_some());
-            stable.retain(|key, _| !own.has(&layout.confs, key));
+            let own = log_keys.get(&group);
+            stable.retain(|key, _| !own.unwrap_or(&keys_of_any_log).has(&layout.confs, key));
+            if source.format() == Format::FastLog && group.name().is_some() && !stable.is_empty() {
+                let now = own.map(|_| source.state(&group)).transpose()?;
+                if now.as_ref().is_none_or(|state| is_new_group(&group, state)) {
+                    stable.retain(|key, value| !is_of_removed_log(key, &value.bytes, now.as_ref()));
+                }
+            }
+            if !stable.is_empty() && own.is_none() {
+                let state = state_without_log(schema, &layout, file.format(), &tables);
+                removed.insert(group.clone(), state);
+            }
             let names = records.iter().map(|(records, _)| records.names.clone());
             keys.insert(group, (stable, names.collect()));
         }
@@ -154,6 +171,7 @@ impl Join {
             layout,
             kept,
             keys,
+            removed,
             applied_elsewhere,
             rows,
             gets_log_table,
@@ -236,7 +254,7 @@ impl Join {
     }
 
     /// The logs of `source` with the keys of the file, which replace keys of the same name. A group
-    /// that has only such keys gets an empty log.
+    /// that has only such keys is listed too, but gets no table for entries.
     ///
     /// # Errors
     /// If the state of a group cannot be read for a reason other than damage; `Refused` if a key of
@@ -255,11 +273,11 @@ impl Join {
             state
         })?;
         refreshed.map_err(|stale| stale.refusal(self.file.pages.path()))?;
-        let present: BTreeSet<GroupId> = source.groups()?.into_iter().collect();
-        for (group, (stable, _)) in &self.keys {
-            if !stable.is_empty() && !present.contains(group) {
-                view.added.insert(group.clone(), self.with_keys(group, self.empty_state()));
-            }
+        for (group, state) in &self.removed {
+            view.added.insert(group.clone(), self.with_keys(group, state.clone()));
+        }
+        if let Some(described) = &self.described {
+            view.added = described.removed_groups(source)?;
         }
         Ok(view)
     }
@@ -310,6 +328,21 @@ impl Join {
             self.kept.difference(&self.file, written, progress)
         })
     }
+}
+
+/// The state of a group that has only rows of the application in these `tables`. An empty table for its
+/// entries would bring the group back.
+fn state_without_log(
+    schema: &Schema,
+    layout: &Layout,
+    format: RedbFormat,
+    tables: &GroupTables,
+) -> LogState {
+    let mut note = RedbNote::new(schema, layout, format);
+    if layout.logs.key != KeyForm::Pair {
+        note = note.with_absent_tables(&GroupTables { log: None, ..tables.clone() }, layout);
+    }
+    LogState { schema: Some(schema.name().to_owned()), note: note.write(), ..LogState::default() }
 }
 
 /// The error for a table of the state machine whose name the log needs.

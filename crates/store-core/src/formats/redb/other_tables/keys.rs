@@ -110,6 +110,15 @@ impl LogKeys {
         LogKeys { codec, named: named.collect() }
     }
 
+    /// Adds the keys that another group of the same store has named.
+    pub(super) fn extend(&mut self, other: &LogKeys) {
+        for key in &other.named {
+            if !self.named.contains(key) {
+                self.named.push(key.clone());
+            }
+        }
+    }
+
     /// Like [`is_log_key`], for a key of one of these tables.
     pub(super) fn has(&self, tables: &[RecordTables], key: &[u8]) -> bool {
         is_key_of_raftlog(key)

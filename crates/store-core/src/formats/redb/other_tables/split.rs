@@ -10,12 +10,12 @@ use crate::codec::ValueCodec;
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::RecordTables;
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::Progress;
 use crate::formats::redb::other_tables::applied::{has_lost_claim, rows_of_small_tables};
 use crate::formats::redb::other_tables::file::RedbFile;
 use crate::formats::redb::other_tables::intact::CopiedTable;
 use crate::formats::redb::other_tables::kept::{KeptTables, compare_written};
 use crate::formats::redb::other_tables::keys::{LogKeys, may_be_shared, origin_of};
+use crate::formats::redb::other_tables::{MarkKey, Progress};
 use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::search_named;
@@ -85,7 +85,10 @@ impl Split {
             let what = format!("only a redb file can be split, and this is {}", source.format());
             return Err(refused(what, "convert it without splitting it"));
         }
-        let state = source.groups()?.first().map(|group| source.state(group)).transpose()?;
+        let mut state = source.groups()?.first().map(|group| source.state(group)).transpose()?;
+        if let Some(state) = &mut state {
+            MarkKey::of(source)?.note_in(state);
+        }
         let has_files =
             state.as_ref().is_some_and(|state| RedbNote::read(&state.note).files.is_some());
         if has_files || source.files().len() != 1 {

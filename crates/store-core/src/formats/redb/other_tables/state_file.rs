@@ -54,6 +54,15 @@ impl StateFile {
         Ok(StateFile { file, _lock: lock })
     }
 
+    /// Opens the file for a forecast. It takes no lock, because the application may be running, and checks
+    /// only the pages that are read.
+    ///
+    /// # Errors
+    /// If it is not a redb file, or cannot be read.
+    pub fn peek(fs: &dyn Fs, path: &Path) -> Result<StateFile, StoreError> {
+        Ok(StateFile { file: RedbFile::open(fs, path)?, _lock: None })
+    }
+
     /// The rows of `group` that this file has in the record tables of a log, by their stable keys.
     pub(crate) fn records(
         &self,

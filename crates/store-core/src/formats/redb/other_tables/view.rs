@@ -7,6 +7,7 @@ use crate::api::{
     BatchListener, Batches, Entries, Examined, HeadRuns, Heads, LogSource, Profile, Record,
     RecordScan, Store, StoreError, Unread, batches_of,
 };
+use crate::formats::redb::other_tables::MarkKey;
 use crate::formats::redb::other_tables::keys::after_split;
 use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Order};
 
@@ -16,7 +17,12 @@ use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Order};
 /// # Errors
 /// If the state of a group cannot be read for a reason other than damage.
 pub fn log_only(source: &dyn Store) -> Result<LogView<'_>, StoreError> {
-    Ok(LogView::new(source, |_, state| after_split(state, source))?.with_other_contents(Vec::new()))
+    let mark = MarkKey::of(source)?;
+    let view = LogView::new(source, |_, mut state| {
+        mark.note_in(&mut state);
+        after_split(state, source)
+    })?;
+    Ok(view.with_other_contents(Vec::new()))
 }
 
 /// A store whose groups have changed states.

@@ -1,9 +1,10 @@
 //! What a file of the state machine adds to a log that is read by a layout.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::api::StoreError;
+use crate::api::{Store, StoreError};
 use crate::formats::redb::described::{Found, RecordedLayout};
+use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::intact::CopiedTable;
 use crate::formats::redb::other_tables::join::name_taken;
 use crate::formats::redb::other_tables::kept::KeptTables;
@@ -70,6 +71,26 @@ impl DescribedJoin {
 
     pub(super) fn applied(&self, group: &GroupId) -> Option<Applied> {
         self.applied.get(group).cloned()
+    }
+
+    /// The groups that `source` no longer has, each with the records that its state machine has left.
+    pub(super) fn removed_groups(
+        &self,
+        source: &dyn Store,
+    ) -> Result<BTreeMap<GroupId, LogState>, StoreError> {
+        let mut removed = BTreeMap::new();
+        let present = BTreeSet::from_iter(source.groups()?);
+        let Some(first) = present.first() else { return Ok(removed) };
+        let LogState { schema, note, .. } = source.state(first)?;
+        let mut note = RedbNote::read(&note);
+        note.obstacles.clear();
+        let empty = LogState { schema, note: note.write(), ..LogState::default() };
+        for (group, keys) in &self.keys {
+            if !keys.is_empty() && group.name().is_some() && !present.contains(group) {
+                removed.insert(group.clone(), self.with_keys(group, empty.clone()));
+            }
+        }
+        Ok(removed)
     }
 
     /// `state` with the records of the file, which may say where the log was purged.

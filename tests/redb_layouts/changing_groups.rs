@@ -1,0 +1,346 @@
+//! The rollback and `discard` after an application has created and removed groups on FastLog.
+
+use std::cell::RefCell;
+use std::fs;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use protobuf::Message;
+use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
+use raft::storage::MemStorage;
+use raft::{GetEntriesContext, RaftState, Storage};
+use raftlog_raft_rs::{Builder, Groups, LogStore, Record, Switch, WritableStorage};
+use serde_json::{Value, json};
+
+use super::generator::{Grouping, History, MarkEncoding, RaftRsStore};
+use super::tables::{Cell, Contents, Type};
+use crate::support::case::Case;
+
+const CONVERT: &str = "migrate n --to fastlog --in-place --other-tables-to n/state.redb";
+const ROLL_BACK: &str = "migrate n --to redb --in-place --other-tables-from n/state.redb";
+const FIELD_ROLL_BACK: &str = "migrate n1 --to redb --in-place --other-tables-from n1/state.redb";
+const FASTLOG: &str = "n/raft.redb.fastlog";
+const GROUPINGS: [Grouping; 3] =
+    [Grouping::TablesPerGroup, Grouping::Tuples, Grouping::TablePerRecord];
+
+fn store(grouping: Grouping, mark: MarkEncoding) -> RaftRsStore {
+    RaftRsStore { has_machine: true, ..RaftRsStore::plain(grouping, mark) }
+}
+
+fn aged(group: u64) -> History {
+    History::after(Some(group), (40, 6), 3)
+}
+
+fn node(store: &RaftRsStore, histories: &[History]) -> Case {
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    store.files(histories).contents.write(&case.path("n/raft.redb"));
+    case
+}
+
+/// A node on FastLog with the groups 1 and 2.
+fn converted(store: &RaftRsStore) -> Case {
+    let case = node(store, &[aged(1), aged(2)]);
+    case.raftlog(0, CONVERT);
+    case
+}
+
+fn builder(case: &Case) -> Builder<LogStore> {
+    LogStore::builder(case.path(FASTLOG)).other_tables_to(case.path("n/state.redb"))
+}
+
+fn members() -> ConfState {
+    ConfState::from((1..=5, []))
+}
+
+/// Lets the log of a group begin after a snapshot in term 7, and returns its history.
+fn install(log: &LogStore, group: u64, index: u64, data: &[u8]) -> History {
+    let mut snapshot = Snapshot { data: data.to_vec().into(), ..Snapshot::default() };
+    let metadata = snapshot.mut_metadata();
+    (metadata.index, metadata.term) = (index, 7);
+    metadata.set_conf_state(members());
+    log.apply_snapshot(&snapshot).unwrap();
+    log.set_hardstate(&HardState { term: 8, vote: 1, commit: index, ..HardState::default() })
+        .unwrap();
+    History::after(Some(group), (index, 7), 0)
+}
+
+fn split_off(groups: &Groups<LogStore>, group: u64) -> History {
+    install(&groups.create(&group.to_string()).unwrap(), group, 9, b"")
+}
+
+fn create_empty(groups: &Groups<LogStore>, group: u64) -> History {
+    groups.create(&group.to_string()).unwrap().set_conf_state(&members()).unwrap();
+    History { purged: None, current_term: 0, vote: None, ..History::after(Some(group), (0, 0), 0) }
+}
+
+#[track_caller]
+fn assert_rolls_back(case: &Case, code: i32, store: &RaftRsStore, histories: &[History]) {
+    let forecast = &case.report(0, "inspect n")["result"]["rollback"];
+    assert_eq!(*forecast, json!({"route": "migrate", "reasons": []}), "{store:?}");
+    case.raftlog(code, ROLL_BACK);
+    let mut found = Contents::read(&case.path("n/raft.redb"), &[]);
+    store.normalise(histories, &mut found);
+    assert_eq!(found.tables, store.files(histories).contents.tables, "{store:?}");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn new_empty_and_returned_groups_get_the_tables_of_the_others() {
+    for grouping in GROUPINGS {
+        let store = store(grouping, MarkEncoding::Metadata);
+        let case = node(&store, &[1, 2, 3, 4].map(aged));
+        case.raftlog(0, CONVERT);
+        let groups = builder(&case).open_groups().unwrap();
+        for name in ["1", "2", "3"] {
+            groups.remove(name).unwrap();
+        }
+        let histories =
+            [create_empty(&groups, 1), split_off(&groups, 2), aged(4), split_off(&groups, 10)];
+        groups.close().unwrap();
+        assert_rolls_back(&case, 0, &store, &histories);
+        assert_eq!(case.report(0, "discard n")["result"]["removed_groups"], json!(["3"]));
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_tables_and_the_form_of_the_mark_outlast_all_imported_groups() {
+    for grouping in GROUPINGS {
+        let store = store(grouping, MarkEncoding::TruncatedState);
+        let case = node(&store, &[aged(1), aged(2)]);
+        let groups = builder(&case).import_redb(case.path("n/raft.redb")).open_groups().unwrap();
+        groups.remove("1").and_then(|()| groups.remove("2")).unwrap();
+        split_off(&groups, 3);
+        groups.close().unwrap();
+        let groups = builder(&case).open_groups().unwrap();
+        let history = split_off(&groups, 4);
+        groups.remove("3").and_then(|()| groups.close()).unwrap();
+        assert_rolls_back(&case, 0, &store, &[history]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_split_leaves_no_purge_mark_to_the_state_machine() {
+    for grouping in GROUPINGS {
+        let case = converted(&store(grouping, MarkEncoding::Metadata));
+        let state = Contents::read(&case.path("n/state.redb"), &[]);
+        let filled = state.tables.values().filter(|table| !table.rows.is_empty());
+        assert_eq!(filled.count(), 1, "{:?}", state.tables);
+    }
+}
+
+fn set_applied(case: &Case, group: u64, index: u64) {
+    let path = case.path("n/state.redb");
+    let mut state = Contents::read(&path, &[]);
+    let table = format!("raft_meta_{group}");
+    state.create(&table, Type::Str, Type::Bytes);
+    state.set(&table, &Cell::text("last_applied"), Some(&Cell::Plain(index.to_be_bytes().into())));
+    fs::remove_file(&path).unwrap();
+    state.write(&path);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_snapshot_with_data_is_left_out_silently_only_if_it_is_applied() {
+    let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
+    let case = converted(&store);
+    let groups = builder(&case).open_groups().unwrap();
+    let history = install(&groups.open("2").unwrap(), 2, 90, b"state");
+    groups.close().unwrap();
+    let plan = format!("{ROLL_BACK} --dry-run");
+    case.says(&plan, 3, &["R118", "group 2"]);
+    assert_rolls_back(&case, 3, &store, &[aged(1), history]);
+    case.raftlog(0, "revert n");
+
+    set_applied(&case, 2, 43);
+    case.says(&plan, 12, &["stale-state-machine"]);
+    set_applied(&case, 2, 90);
+    case.raftlog(0, ROLL_BACK);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_snapshot_is_not_left_out_if_the_store_has_shown_no_purge_mark() {
+    let unpurged = |group| History { purged: None, ..History::after(Some(group), (0, 0), 30) };
+    let case = node(&store(Grouping::Tuples, MarkEncoding::Metadata), &[1, 2].map(unpurged));
+    case.raftlog(0, CONVERT);
+    split_off(&builder(&case).open_groups().unwrap(), 3);
+    assert_eq!(case.report(0, "inspect n")["result"]["rollback"]["route"], "migrate-with-layout");
+    case.says(ROLL_BACK, 12, &["snapshot"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_declared_mark_whose_index_equals_its_term_is_the_metadata_of_a_snapshot() {
+    let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
+    let young = |group| History::after(Some(group), (5, 5), 3);
+    let case = node(&store, &[young(1), young(2)]);
+    let builder = builder(&case).import_redb(case.path("n/raft.redb"));
+    let groups = builder.redb_key_of(Record::Purged, "truncated_state").open_groups().unwrap();
+    let histories =
+        [install(&groups.open("1").unwrap(), 1, 30, b""), young(2), split_off(&groups, 3)];
+    groups.close().unwrap();
+    assert_rolls_back(&case, 0, &store, &histories);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_own_rows_of_a_removed_group_stay_without_its_log() {
+    let case = converted(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata));
+    set_applied(&case, 2, 43);
+    builder(&case).open_groups().unwrap().remove("2").unwrap();
+    case.raftlog(0, ROLL_BACK);
+    let tables = Contents::read(&case.path("n/raft.redb"), &[]).tables;
+    assert!(!tables.contains_key("raft_log_2"));
+    assert_eq!(Vec::from_iter(tables["raft_meta_2"].rows.keys()), [b"last_applied"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_that_is_missing_without_a_removal_blocks_discard() {
+    let case = converted(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata));
+    case.raftlog(0, &format!("migrate {FASTLOG} part --to fastlog --group 1"));
+    case.run(0, &format!("rm -r {FASTLOG} && mv part {FASTLOG}"));
+    case.says("discard n", 12, &["group 2"]);
+}
+
+fn field_case(name: &str) -> Case {
+    Case::at("embedding/changing-groups").below(name)
+}
+
+fn groups_on_redb(case: &Case) -> Vec<String> {
+    let tables = Contents::read(&case.path("n1/db.redb"), &[]).tables;
+    let group = |name: &String| Some(name.strip_prefix("raft_meta_")?.to_owned());
+    tables.keys().filter_map(group).collect()
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_of_release_8_is_rolled_back_after_a_split() {
+    for name in ["converted", "after-split"] {
+        let case = field_case(name);
+        let forecast = &case.report(0, "inspect n1")["result"]["rollback"];
+        assert_eq!(*forecast, json!({"route": "migrate", "reasons": []}));
+        case.raftlog(0, FIELD_ROLL_BACK);
+        let tables = Contents::read(&case.path("n1/db.redb"), &[]).tables;
+        let truth = fs::read_to_string(case.path("truth1")).unwrap();
+        assert_eq!(groups_on_redb(&case).len(), truth.lines().count());
+        for line in truth.lines() {
+            let group: Value = serde_json::from_str(line).unwrap();
+            let records = &tables[&format!("raft_meta_{}", group["group"])].rows;
+            assert_eq!(records.len(), 3, "{line}");
+            let mark =
+                SnapshotMetadata::parse_from_bytes(&records[&b"truncated_state"[..]]).unwrap();
+            assert_eq!(
+                json!([mark.index + 1, mark.term]),
+                json!([group["first"], group["base_term"]])
+            );
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_that_was_removed_on_release_8_stays_removed() {
+    let case = field_case("after-move");
+    let removed = ["1062", "3", "8"];
+    assert_eq!(case.report(0, "discard n1 --dry-run")["result"]["removed_groups"], json!(removed));
+    case.raftlog(0, FIELD_ROLL_BACK);
+    assert!(groups_on_redb(&case).iter().all(|group| !removed.contains(&group.as_str())));
+    case.says("discard n1", 0, &["1062, 3, 8"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_that_has_returned_does_not_get_its_old_mark() {
+    let case = field_case("after-move");
+    let builder = LogStore::builder(case.path("n1/db.redb.fastlog"));
+    builder.other_tables_to(case.path("n1/state.redb")).open_groups().unwrap().create("8").unwrap();
+    case.raftlog(0, "discard n1 --dry-run");
+    case.raftlog(0, FIELD_ROLL_BACK);
+    let tables = Contents::read(&case.path("n1/db.redb"), &[]).tables;
+    assert_eq!(Vec::from_iter(tables["raft_meta_8"].rows.keys()), [b"hard_state"]);
+}
+
+/// A store that installs any snapshot, as most do. `MemStorage` refuses an older one.
+#[derive(Clone, Default)]
+struct OwnStore(Rc<RefCell<MemStorage>>);
+
+impl Storage for OwnStore {
+    fn initial_state(&self) -> raft::Result<RaftState> {
+        self.0.borrow().initial_state()
+    }
+
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        max_size: impl Into<Option<u64>>,
+        context: GetEntriesContext,
+    ) -> raft::Result<Vec<Entry>> {
+        self.0.borrow().entries(low, high, max_size, context)
+    }
+
+    fn term(&self, index: u64) -> raft::Result<u64> {
+        self.0.borrow().term(index)
+    }
+
+    fn first_index(&self) -> raft::Result<u64> {
+        self.0.borrow().first_index()
+    }
+
+    fn last_index(&self) -> raft::Result<u64> {
+        self.0.borrow().last_index()
+    }
+
+    fn snapshot(&self, _: u64, _: u64) -> raft::Result<Snapshot> {
+        Ok(Snapshot::default())
+    }
+}
+
+impl WritableStorage for OwnStore {
+    type Error = raft::Error;
+
+    fn append(&mut self, entries: &[Entry]) -> raft::Result<()> {
+        self.0.borrow_mut().append(entries)
+    }
+
+    fn set_hardstate(&mut self, hard: &HardState) -> raft::Result<()> {
+        self.0.borrow_mut().set_hardstate(hard)
+    }
+
+    fn set_conf_state(&mut self, members: &ConfState) -> raft::Result<()> {
+        self.0.borrow_mut().set_conf_state(members)
+    }
+
+    fn apply_snapshot(&mut self, snapshot: &Snapshot) -> raft::Result<()> {
+        self.0.replace(MemStorage::new());
+        if snapshot.is_empty() { Ok(()) } else { self.0.borrow_mut().apply_snapshot(snapshot) }
+    }
+
+    fn save_snapshot(&mut self, _: &Snapshot) -> raft::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn an_export_replaces_the_old_mark_of_a_group_that_has_returned() {
+    let case = Case::empty();
+    let builder = || LogStore::builder(case.path("log"));
+    let groups = builder().open_groups().unwrap();
+    create_empty(&groups, 1);
+    split_off(&groups, 2);
+    groups.close().unwrap();
+
+    let mut old = Snapshot::default();
+    (old.mut_metadata().index, old.mut_metadata().term) = (40, 6);
+    let mut stores = vec![OwnStore::default(), OwnStore::default()];
+    for store in &mut stores {
+        store.apply_snapshot(&old).unwrap();
+    }
+    let open = |path: PathBuf, _| fs::write(path, "store").map(|()| stores.clone());
+    builder().export_groups_to(case.path("db"), open).unwrap();
+    assert_eq!((stores[0].first_index(), stores[1].first_index()), (Ok(1), Ok(10)));
+}
