@@ -89,6 +89,9 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             _ => Exit::Findings,
         };
         answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
+        if comparison.precaution_for_damaged_nodes().is_some() {
+            answer.advice.take_if(|advice| would_empty(advice));
+        }
         answer.next = next_steps(arguments, &comparison, &nodes);
         let (paint, untold) = (session.out, std::mem::take(&mut comparison.untold));
         let Comparison { outcome, joint_groups, obstacles, returning, .. } = &comparison;
@@ -312,14 +315,14 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let failures =
         failures.filter(|failure| failure.kind != Kind::NotFound || failure.advice.is_some());
     for failure in failures.filter(|failure| !matches!(failure.kind, Kind::Io | Kind::Locked)) {
-        let would_empty = failure
-            .advice
-            .as_ref()
-            .is_some_and(|advice| matches!(advice.remedy, Remedy::Rejoin(_)));
-        if would_empty && comparison.is_sharded() && comparison.lacks_majority() {
-            next.steps([Step::say(
-                "do not empty a damaged node: the groups without a quorum may need its data",
-            )]);
+        if failure.advice.as_ref().is_some_and(would_empty)
+            && let Some(precaution) = comparison.precaution_for_damaged_nodes()
+        {
+            let file = failure.finding.as_ref().and_then(|finding| finding.file());
+            next.steps(file.map(|file| Step::say(format!("for {}:", words::path(file)))));
+            let own = failure.finding.iter().flat_map(finding_parts::precautions);
+            next.steps(own.map(|step| step.escaped()));
+            next.steps(precaution.sentences().into_iter().map(Step::say));
             continue;
         }
         next.steps(failure.steps_among_others());
@@ -327,6 +330,10 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", "")));
     next
+}
+
+fn would_empty(advice: &Advice) -> bool {
+    matches!(advice.remedy, Remedy::Rejoin(_) | Remedy::KeepAndRejoin { .. })
 }
 
 fn step_to_compare_again(arguments: &Compare) -> Step {

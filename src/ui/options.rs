@@ -78,9 +78,11 @@ impl<'o> Options<'o> {
         let better = Vec::from_iter(self.assessment.better_options());
         if better.iter().any(|it| it.needs.contains(&Need::SoleVoter)) {
             let kept_logs = self.step_to_use_kept_logs().into_iter();
-            return kept_logs.chain(self.for_unknown_voters(first, &better)).collect();
+            let rejoin = self.for_unknown_voters(first, &better);
+            return kept_logs.chain(self.step_to_compare_groups(first)).chain(rejoin).collect();
         }
         let mut steps = self.before_recommended();
+        steps.extend(self.step_to_compare_groups(first));
         // Whoever pastes every command must not end with an option that keeps less.
         let is_safe_to_paste = self.assessment.kept_logs.is_empty()
             && (better.is_empty() || first.kind == Kind::Rebuild);
@@ -103,6 +105,17 @@ impl<'o> Options<'o> {
         }
         steps.extend(self.step_to_salvage(first));
         steps
+    }
+
+    /// A rejoin gives up all groups of the node, and each group may live on other nodes.
+    fn step_to_compare_groups(self, first: &Fix) -> Option<Step> {
+        let node = self.assessment.report.node.as_ref()?;
+        (first.kind == Kind::Rejoin && node.has_several_groups()).then(|| {
+            Step::say(
+                "This node may have the only copy of one of its groups, so run `raftlog compare` with all \
+                 nodes before you empty it",
+            )
+        })
     }
 
     /// How to read what is left of a log that no known server owns, and that cannot be used any more.

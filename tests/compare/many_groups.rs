@@ -52,17 +52,23 @@ fn write_replica(log: &LogStore, Replicas { voters, last, .. }: Replicas<'_>) {
 fn generated(more: &[Replicas<'_>]) -> Case {
     let healthy =
         [replicas("x", &[1, 2, 3], &[1, 2, 3], 9), replicas("y", &[3, 4, 5], &[3, 4, 5], 9)];
+    let case = with_only(&[&healthy, more].concat());
+    case.run(0, "cp -a n1 a; cp -a n2 b; cp -a n3 c; cp -a n4 d; cp -a n5 e");
+    case
+}
+
+/// The nodes `n1` to `n5` with these replicas.
+fn with_only(all: &[Replicas<'_>]) -> Case {
     let case = Case::empty();
     for node in 1..=5 {
         let directory = case.path(&format!("n{node}"));
         std::fs::create_dir(&directory).unwrap();
         let groups = LogStore::builder(directory.join("log")).open_groups().unwrap();
-        for own in healthy.iter().chain(more).filter(|replicas| replicas.nodes.contains(&node)) {
+        for own in all.iter().filter(|replicas| replicas.nodes.contains(&node)) {
             write_replica(&groups.create(own.group).unwrap(), *own);
         }
         groups.close().unwrap();
     }
-    case.run(0, "cp -a n1 a; cp -a n2 b; cp -a n3 c; cp -a n4 d; cp -a n5 e");
     case
 }
 
@@ -93,6 +99,8 @@ fn two_lost_nodes_cost_no_survivor_its_data() {
     assert_eq!(report["result"]["groups_without_quorum"], json!(["2", "3", "7", "8"]));
     assert_eq!(report["result"]["groups_without_copy"], json!([]));
     assert_eq!(report["result"]["plan"]["rejoin"], json!([]));
+    assert_eq!(report["result"]["keep"], "");
+    assert_eq!(report["result"]["survivors"], json!(["n1", "n2", "n3"]));
     assert_eq!(starts(&report), ["n1 n2 n3", "empty"]);
 }
 
@@ -250,4 +258,116 @@ fn two_old_copies_that_could_elect_each_other_are_not_emptied() {
         replicas("g", &[1, 2], &[1, 2, 3], 9),
     ]);
     case.says(&format!("compare {ALL}"), 1, &["R139", "delete only the reported replicas"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_with_all_groups_does_not_stand_for_the_others() {
+    // The ids count within each group.
+    let case = with_only(&[
+        replicas("g", &[2, 3, 4], &[1, 2, 3], 25),
+        replicas("h", &[3, 4, 5], &[1, 2, 3], 18),
+        replicas("i", &[1, 4, 5], &[1, 2, 3], 23),
+    ]);
+    let printed = case.says("compare n1 n2 n4", 3, &["group h cannot elect"]);
+    assert!(!printed.contains("behind"), "{printed}");
+    case.run(0, "rm -r n3/* n5/*");
+    for (nodes, survivors, without_quorum) in [
+        ("n1 n2 n4", json!(["n1", "n2", "n4"]), json!(["h"])),
+        (ALL, json!(["n1", "n2", "n4"]), json!(["h"])),
+        ("n1 n4", json!(["n1", "n4"]), json!(["g", "h"])),
+    ] {
+        let result = case.report(3, &format!("recover {nodes}"))["result"].take();
+        assert_eq!(result["survivors"], survivors, "{nodes}");
+        assert_eq!(result["groups_without_quorum"], without_quorum, "{nodes}");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_that_awaits_a_new_group_is_healthy() {
+    for last in [SPLIT, 9] {
+        let case = with_only(&[
+            replicas("old", &[1, 2, 3], &[1, 2, 3], 20),
+            replicas("new", &[1, 2], &[1, 2, 3], last),
+        ]);
+        case.raftlog(0, "compare n1 n2 n3");
+        case.run(0, "mv n1 a; mv n2 b; mv n3 c");
+        case.raftlog(0, "compare a b c");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_lagging_survivor_with_all_groups_keeps_its_data() {
+    let voters = [1, 2, 3, 4, 5];
+    let case = with_only(&[
+        replicas("g", &[1, 2], &voters, 20),
+        replicas("h", &[1], &voters, 20),
+        replicas("h", &[2], &voters, SPLIT),
+    ]);
+    let report = case.report(3, "recover n1 n2");
+    assert_eq!(report["result"]["survivors"], json!(["n1", "n2"]));
+    assert_eq!(starts(&report), ["n1 n2", "empty"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_plan_from_one_node_warns_of_other_groups() {
+    let cautions = ["If another node still has its data", "lived only on lost nodes"];
+    let case = cluster("replica-ids");
+    case.run(0, "mkdir e4 e5");
+    case.says("recover n1", 0, &cautions);
+    case.says("recover n1 e4 e5", 3, &cautions);
+    with_only(&[replicas("g", &[1], &[1, 2, 3], 9)]).says("recover n1", 0, &cautions);
+
+    let printed = Case::at("embedding/members").below("raft-rs/healthy").out("recover n1");
+    assert!(!printed.contains("group"), "{printed}");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_new_group_without_a_quorum_is_named() {
+    let case = generated(&[replicas("split", &[1], &[1, 2, 3], SPLIT)]);
+    for nodes in [ALL, "a b c d e"] {
+        case.says(&format!("compare {nodes}"), 0, &["no quorum yet in 1 group: split"]);
+        let report = case.report(3, &format!("recover {nodes}"));
+        assert_eq!(report["result"]["groups_without_quorum"], json!(["split"]));
+    }
+    let case = generated(&[replicas("split", &[1, 2], &[1, 2, 3], SPLIT)]);
+    assert!(!case.out(&format!("compare {ALL}")).contains("no quorum"));
+    case.says(&format!("recover {ALL}"), REFUSED, &["no recovery is needed"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_damaged_node_may_hide_the_only_copy_of_a_group() {
+    let keep = "Do not empty a damaged node";
+    let case = cluster("healthy");
+    case.edit("n1/db.redb.fastlog/00000001.seg", |bytes| bytes[9_000..12_000].fill(b'x'));
+    case.says("verify n1", 1, &["may have the only copy of one of its groups"]);
+    case.says(&format!("compare {ALL}"), 1, &[keep]);
+    case.says(&format!("recover {ALL}"), REFUSED, &["cannot use n1", "do not empty"]);
+
+    // Every visible group has a majority, but the node cannot be opened.
+    case.run(0, "rm n1/db.redb.fastlog/*.seg; echo damaged > n1/db.redb.fastlog/anchor.fastlog");
+    for (command, code, wanted) in [("compare", 4, keep), ("recover", REFUSED, "do not empty")] {
+        for flag in ["", "--json"] {
+            let printed = case.says(&format!("{command} {ALL} {flag}"), code, &[wanted]);
+            assert!(!printed.contains("let the node rejoin"), "{printed}");
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_from_before_a_group_does_not_start_with_its_lagging_voter() {
+    let case = with_only(&[
+        replicas("old", &[1, 2, 3], &[1, 2, 3], 20),
+        replicas("new", &[1], &[1, 2, 3], 20),
+        replicas("new", &[2], &[1, 2, 3], 9),
+    ]);
+    case.says("compare n1 n2 n3", 1, &["R136", "start only n1 and"]);
+    case.run(0, "mv n1 a; mv n2 b; mv n3 c");
+    case.says("compare a b c", 0, &["cannot rule out that group new", "start only a and"]);
 }

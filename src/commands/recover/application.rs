@@ -30,7 +30,7 @@ pub(super) fn run(
         None => comparison.why_no_restart(voters),
     };
     // The remedy for one node may be to empty it.
-    if !comparison.is_sharded() {
+    if comparison.precaution_for_damaged_nodes().is_none() {
         answer.advice = first_remedy(nodes, Some(comparison));
     }
     Err(refusal(session, arguments, comparison, nodes, comparison.why_no_recovery(why, voters)))

@@ -26,7 +26,7 @@ pub use crate::compat::recover::*;
 /// The `result` object in the JSON output of `recover`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Recovery {
-    /// Path of the node to keep, as the operator gave it.
+    /// Path of the node to keep, as the operator gave it. Empty if all `survivors` are kept.
     pub keep: String,
     /// Last index in the log of the node to keep.
     pub last_index: Option<LogIndex>,
@@ -353,6 +353,9 @@ pub struct Plan {
     /// The members that are none afterwards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<Server>,
+    /// If `keep` is empty: the paths of the nodes that have data. None of them may be emptied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub survivors: Vec<String>,
     /// Of several groups, those that have a copy, but not on a majority of their voters. They lose any write
     /// that only the lost nodes had.
     #[serde(default)]
@@ -372,16 +375,17 @@ impl Plan {
             recovery,
             other_peers: Vec::new(),
             removed: Vec::new(),
+            survivors: Vec::new(),
             groups_without_quorum: Vec::new(),
             groups_without_copy: Vec::new(),
             steps: Vec::new(),
         }
     }
 
-    /// Every survivor is kept, and `keep` names the first.
+    /// Every survivor is kept, so `keep` names none: a script would empty the others.
     pub fn of_shards(sharded: &ShardedRecovery) -> Plan {
         let recovery = Recovery {
-            keep: sharded.first.first().cloned().unwrap_or_default(),
+            keep: String::new(),
             last_index: None,
             last_term: None,
             lost: Vec::new(),
@@ -390,6 +394,7 @@ impl Plan {
             steps: sharded.steps.clone(),
         };
         Plan {
+            survivors: sharded.survivors.clone(),
             groups_without_quorum: sharded.without_quorum.clone(),
             groups_without_copy: sharded.without_copy.clone(),
             ..Plan::of(recovery)

@@ -184,6 +184,9 @@ impl Planner<'_> {
                 {
                     return Ok(Some(choice));
                 }
+                if self.can_keep_all_survivors(&cluster) {
+                    return Ok(None);
+                }
             }
             return Ok(restart.ok().map(|restart| {
                 Plan::Recover(Box::new(Recovery::of_restart(restart, &cluster, self)))
@@ -225,6 +228,16 @@ impl Planner<'_> {
             count_as_voters(comparison, of_voters);
         }
         Ok(plan)
+    }
+
+    /// Whether the comparison has a plan for several groups that empties no survivor. Otherwise a survivor may be
+    /// emptied, but only if the kept nodes have the most recent log of each of its groups.
+    fn can_keep_all_survivors(&self, cluster: &Cluster<'_>) -> bool {
+        let blank = cluster.members.iter().filter(|member| member.has_no_files());
+        let blank = Vec::from_iter(blank.map(|member| member.path.to_string_lossy().into_owned()));
+        let recovery =
+            cluster.comparison.and_then(|found| found.sharded_recovery(self.voters, &blank));
+        matches!(recovery, Some(Ok(_)))
     }
 
     /// `None` unless the nodes are an application's, have no majority, and are each either intact or empty.

@@ -57,6 +57,15 @@ pub(super) fn summary(
             count(healthy.len())
         ));
     }
+    let forming = comparison.forming_groups();
+    if !forming.is_empty() {
+        lines.push(format!(
+            "no quorum yet in {}: {}. That is normal while a group is created or gets new voters. If a \
+             node was lost, emptied or restored, run `raftlog recover` with all nodes",
+            count(forming.len()),
+            names(forming.into_iter())
+        ));
+    }
     let without_copy =
         Vec::from_iter(comparison.groups_without_copy().iter().map(|name| GroupId::named(name)));
     if !without_copy.is_empty() {

@@ -19,6 +19,8 @@ pub(crate) struct ApplicationCluster {
     pub(super) groups: Vec<Cluster>,
     /// Whether the nodes have groups that were not compared.
     has_other_groups: bool,
+    /// Whether its groups have names, so that other nodes may have other groups.
+    has_named_groups: bool,
 }
 
 /// Why an application's nodes get no recovery.
@@ -85,7 +87,14 @@ impl ApplicationCluster {
     ) -> Option<ApplicationCluster> {
         let paths = nodes.iter().map(|node| node.path.to_owned()).collect();
         let has_other_groups = nodes.iter().any(|node| node.content.logs.len() > groups.len());
-        (!groups.is_empty()).then_some(ApplicationCluster { paths, groups, has_other_groups })
+        let mut logs = nodes.iter().flat_map(|node| &node.content.logs);
+        let has_named_groups = logs.any(|log| log.group.name().is_some());
+        (!groups.is_empty()).then_some(ApplicationCluster {
+            paths,
+            groups,
+            has_other_groups,
+            has_named_groups,
+        })
     }
 
     fn nodes(&self) -> std::ops::Range<usize> {
@@ -240,9 +249,10 @@ impl ApplicationCluster {
             );
         }
         // Ids that count within each group hide that other nodes have other groups.
-        if self.groups.len() > 1 && given_voters + blank < voters {
+        if self.has_named_groups {
             let caution = "these steps assume that every node has every group. If another node still has its data, \
-                 do not empty it, but run this command again with that node too";
+                 do not empty it, but run this command again with that node too. A group that lived only on lost \
+                 nodes is lost entirely, and these files cannot show it";
             assumption = Some(
                 assumption.map_or(caution.to_owned(), |text| format!("{text}. Also, {caution}")),
             );

@@ -8,10 +8,16 @@ mod recovery;
 use std::collections::BTreeSet;
 
 use crate::compare::nodes::{ComparedNode, Comparison, GroupVerdict, NodeView, old_leaders};
+use crate::model::remedy::Precaution;
 use crate::model::{GroupId, LogIndex, Order, Term};
 use crate::node::{Cluster, Log, Membership};
 
 pub use recovery::ShardedRecovery;
+
+const KEEP_DAMAGED_NODE: Precaution = Precaution::Refrain(
+    "empty a damaged node until the application shows that each of its groups has a leader on other nodes: \
+     the damage may hide the only copy of a group",
+);
 
 /// The ids of the voters. In joint consensus there are two sets.
 type VoterSets = Vec<BTreeSet<String>>;
@@ -291,6 +297,21 @@ impl Comparison {
         }
         let groups = self.outcome.cluster.groups.iter();
         groups.filter(|group| group.may_lead.is_empty()).map(|group| &group.group).collect()
+    }
+
+    /// The groups that cannot elect a leader, but count as healthy because they seem to be forming.
+    pub fn forming_groups(&self) -> Vec<&GroupId> {
+        let Some(shards) = self.sharded().filter(|shards| shards.without_leader().is_empty())
+        else {
+            return Vec::new();
+        };
+        shards.groups.iter().filter(|group| !group.can_elect).map(|group| &group.id).collect()
+    }
+
+    /// Set if a damaged node may have a group that the other nodes cannot replace.
+    pub fn precaution_for_damaged_nodes(&self) -> Option<Precaution> {
+        let shards = self.shards.as_ref()?;
+        (shards.is_sharded || self.lacks_majority()).then_some(KEEP_DAMAGED_NODE)
     }
 
     /// The groups of which the nodes have only empty or damaged replicas.

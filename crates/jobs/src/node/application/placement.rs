@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::model::GroupId;
-use crate::node::{Log, NodeState};
+use crate::node::{Log, NodeState, is_placeholder};
 
 /// Ids are wrong if more than one replica in this many is up to date although its group does not list it.
 const UNLISTED_DIVISOR: usize = 10;
@@ -15,6 +15,18 @@ impl NodeState {
     pub(crate) fn has_data(&self) -> bool {
         self.logs.iter().any(|log| log.recency().is_some())
     }
+
+    /// Whether it is the node of an application with several groups.
+    #[doc(hidden)]
+    pub fn has_several_groups(&self) -> bool {
+        let groups = self.logs.iter().filter(|log| has_own_name(&log.group));
+        self.application.is_some() && groups.count() > 1
+    }
+}
+
+/// A group whose name is lost may be any of the others.
+fn has_own_name(group: &GroupId) -> bool {
+    group.name().is_some_and(|name| !is_placeholder(name))
 }
 
 /// The most recent log of each group that has been used.
@@ -47,6 +59,13 @@ pub(crate) fn is_sharded(nodes: &[&NodeState]) -> bool {
     }
     // Ids that count within each group look the same in all groups.
     let with_data = Vec::from_iter(nodes.iter().filter(|node| node.has_data()));
+    let lacks_group = |node: &NodeState| {
+        newest.keys().any(|group| has_own_name(group) && node.log(group).is_none())
+    };
+    // Damage can hide a group, so only an intact node shows that it has no replica.
+    if with_data.iter().any(|node| node.damage.errors() == 0 && lacks_group(node)) {
+        return true;
+    }
     let has_all_groups = |node: &NodeState| newest.keys().all(|group| node.log(group).is_some());
     let complete = with_data.iter().filter(|node| has_all_groups(node)).count();
     if complete == with_data.len() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::order::{Election, Goal};
-use super::{Shards, listed, listed_groups, name_of};
+use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups, name_of};
 use crate::compare::nodes::START_IN_ORDER;
 use crate::compare::nodes::procedures::{MEND_FIRST, mend_first};
 use crate::model::remedy::{Loss, Procedure, Remedy};
@@ -103,7 +103,13 @@ impl Shards {
     }
 
     /// A damaged node must not rejoin empty if one of its groups has no quorum without it, or no copy as recent.
+    /// Its damage may hide further groups.
     pub(in crate::compare::nodes) fn keep_needed_copies(&self, findings: &mut Findings) {
+        findings.update(|finding| {
+            if finding.is_error() && finding.file().is_some() {
+                *finding = finding.clone().with_precaution(KEEP_DAMAGED_NODE);
+            }
+        });
         let damaged = self.damaged_nodes();
         if damaged.is_empty() {
             return;

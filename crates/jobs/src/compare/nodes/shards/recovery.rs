@@ -76,7 +76,7 @@ impl Shards {
         let without_quorum = self.without_quorum(stated);
         let without_copy = self.without_copy();
         let lacks_nothing = |group: &Election<'_>| {
-            group.shard.is_forming || (group.lost_voters() == 0 && group.has_quorum())
+            group.has_quorum() && (group.shard.is_forming || group.lost_voters() == 0)
         };
         if empty.is_empty() && without_copy.is_empty() && elections.iter().all(lacks_nothing) {
             return Err(NoRestart::CanElect);
@@ -186,8 +186,25 @@ impl Comparison {
         self.shards.as_ref().map(|shards| shards.without_quorum(voters)).unwrap_or_default()
     }
 
-    /// `None` unless the groups need more than one of the survivors. `voters` is their number in each group,
-    /// if the operator has stated it, and `blank` are the given directories without a log.
+    /// Whether the plan that keeps one node does not exist, or would empty a survivor.
+    fn needs_all_survivors(&self, voters: Option<usize>, blank: usize) -> bool {
+        let (Some(application), Some(shards)) = (&self.application, &self.shards) else {
+            return false;
+        };
+        if !self.obstacles.is_empty() {
+            return false;
+        }
+        match application.restart(voters, blank, &self.old_leaders) {
+            Ok(restart) => shards
+                .nodes
+                .iter()
+                .any(|node| node.has_data && restart.emptied.contains(&node.path)),
+            Err(_) => self.why_no_restart(voters) == Some(NoRestart::NoCommonPlan),
+        }
+    }
+
+    /// `None` if one node stands for all groups. `voters` is their number in each group, if the operator has
+    /// stated it, and `blank` are the given directories without a log.
     pub fn sharded_recovery(
         &self,
         voters: Option<usize>,
@@ -197,7 +214,7 @@ impl Comparison {
         if self.serious_conflict().is_some() || self.refuse_separate_quorums().is_err() {
             return None;
         }
-        if !shards.is_sharded && self.why_no_restart(voters) != Some(NoRestart::NoCommonPlan) {
+        if !shards.is_sharded && !self.needs_all_survivors(voters, blank.len()) {
             return None;
         }
         let missed = self.outcome.cluster.nodes.iter().filter(|node| self.is_missed(node));
