@@ -367,7 +367,7 @@ fn a_node_from_before_a_group_does_not_start_with_its_lagging_voter() {
         replicas("new", &[1], &[1, 2, 3], 20),
         replicas("new", &[2], &[1, 2, 3], 9),
     ]);
-    case.says("compare n1 n2 n3", 1, &["R136", "start only n1 and"]);
+    case.says("compare n1 n2 n3", 0, &["cannot rule out that group new", "start only n1 and n3"]);
     case.run(0, "mv n1 a; mv n2 b; mv n3 c");
-    case.says("compare a b c", 0, &["cannot rule out that group new", "start only a and"]);
+    case.says("compare a b c", 0, &["cannot rule out that group new", "start only a and c"]);
 }
