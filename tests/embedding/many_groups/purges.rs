@@ -1,5 +1,8 @@
 //! Concurrent purges on openraft. Both of its releases use the same code for them.
 
+use std::task::{Context, Waker};
+use std::time::{Duration, Instant};
+
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{Entry, EntryPayload};
 use raftlog_openraft::{LogStore, Postcard};
@@ -40,5 +43,32 @@ fn concurrent_purges_of_100_groups_share_their_syncs_and_are_durable() {
         }
         // A lone purge does not wait for others for ever, even if the clock stands still.
         groups.open("000").await.unwrap().purge(log_id(1, 1, 2)).await.unwrap();
+    });
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "a round of purges waits in real time")]
+fn a_stalled_purge_does_not_delay_each_purge_of_another_group() {
+    const PURGES: u64 = 60;
+    block_on(async {
+        let groups = builder::<Store>(&SimFs::new(Profile::Drop)).open_groups().await.unwrap();
+        let mut slow = groups.create("slow").await.unwrap();
+        let mut other = groups.create("other").await.unwrap();
+        let entry = |index| Entry { log_id: log_id(1, 1, index), payload: EntryPayload::Blank };
+        for store in [&mut slow, &mut other] {
+            store.blocking_append(Vec::from_iter((0..=PURGES).map(entry))).await.unwrap();
+        }
+        // A purge that is not polled during its scan looks like one whose scan is slow.
+        let mut stalled = Box::pin(slow.purge(log_id(1, 1, 1)));
+        let first_poll = stalled.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        let start = Instant::now();
+        for index in 0..PURGES {
+            other.purge(log_id(1, 1, index)).await.unwrap();
+        }
+        // Each takes about 20 ms, and at least a second if it waits for the stalled purge.
+        assert!(start.elapsed() < Duration::from_secs(PURGES));
+        if first_poll.is_pending() {
+            stalled.await.unwrap();
+        }
     });
 }
