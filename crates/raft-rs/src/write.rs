@@ -1,4 +1,6 @@
-//! Writes what raft-rs hands out. Each write has a function `submit_NAME`, and `NAME` only adds the wait.
+//! Writes what raft-rs hands out. Each write has a function `submit_NAME`, and `NAME` adds the wait.
+//! A loop that awaits its `Ready`s elsewhere also calls `set_commit` and the compactions, so their blocking
+//! forms wait only for their own batch.
 
 use protobuf::Message;
 use raft::Ready;
@@ -171,7 +173,7 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn set_commit(&self, index: u64) -> Result<(), Error> {
-        self.submit_set_commit(index)?.wait()
+        self.write_alone(self.commit_batch(index)?, self.group.commit_mark())
     }
 
     /// Like [`LogStore::set_commit`], but does not wait for the disk.
@@ -179,13 +181,31 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn submit_set_commit(&self, index: u64) -> Result<Persisting, Error> {
+        self.submit_if_any(self.commit_batch(index)?, self.group.commit_mark())
+    }
+
+    fn commit_batch(&self, index: u64) -> Result<Option<Batch>, Error> {
         let commit = Some(LogIndex(index));
         if commit <= self.group.state().hard.commit {
-            return Ok(self.group.earlier_writes());
+            return Ok(None);
         }
         let mut batch = Batch::new();
         self.group.set_commit(&mut batch, commit)?;
-        self.group.submit(batch, self.group.commit_mark())
+        Ok(Some(batch))
+    }
+
+    /// Waits until `batch` has reached `mark`, but not for the syncs that earlier writes need.
+    fn write_alone(&self, batch: Option<Batch>, mark: Ack) -> Result<(), Error> {
+        let Some(batch) = batch else { return Ok(()) };
+        let ticket = self.group.engine().submit(batch)?;
+        Ok(ticket.wait_for(self.group.stage_to_await(mark))?)
+    }
+
+    fn submit_if_any(&self, batch: Option<Batch>, mark: Ack) -> Result<Persisting, Error> {
+        match batch {
+            Some(batch) => self.group.submit(batch, mark),
+            None => Ok(self.group.earlier_writes()),
+        }
     }
 
     /// Stores the members, at the first start and after `apply_conf_change`. Waits until they are
@@ -213,7 +233,8 @@ impl LogStore {
     /// # Errors
     /// If the entry at that index has another term, or the write or the sync fails.
     pub fn compact(&self, snapshot: &Snapshot) -> Result<(), Error> {
-        self.submit_compact(snapshot)?.wait()
+        self.write_alone(self.compact_batch(snapshot)?, Ack::Durable)?;
+        self.group.free_space()
     }
 
     /// Like [`LogStore::compact`], but does not wait for the disk.
@@ -221,9 +242,13 @@ impl LogStore {
     /// # Errors
     /// If the entry at the snapshot's index has another term, or the log has failed.
     pub fn submit_compact(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
+        self.submit_compaction(self.compact_batch(snapshot)?)
+    }
+
+    fn compact_batch(&self, snapshot: &Snapshot) -> Result<Option<Batch>, Error> {
         let index = snapshot.get_metadata().index;
         if index < self.base().0 {
-            return self.submit_compaction(None);
+            return Ok(None);
         }
         let mut batch = Batch::new();
         self.add_marker(&mut batch, snapshot)?;
@@ -231,15 +256,12 @@ impl LogStore {
         if index >= self.newest_snapshot_index()? {
             self.set_snapshot(&mut batch, snapshot)?;
         }
-        self.submit_compaction(Some(batch))
+        Ok(Some(batch))
     }
 
     /// Submits the `batch` of a compaction, if there is anything to compact, and lets the log free the space.
     fn submit_compaction(&self, batch: Option<Batch>) -> Result<Persisting, Error> {
-        let compaction = match batch {
-            Some(batch) => self.group.submit(batch, Ack::Durable)?,
-            None => self.group.earlier_writes(),
-        };
+        let compaction = self.submit_if_any(batch, Ack::Durable)?;
         self.group.free_space()?;
         Ok(compaction)
     }
@@ -250,7 +272,7 @@ impl LogStore {
     /// # Errors
     /// If the log ends before the snapshot, or the write or the sync fails.
     pub fn save_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
-        self.submit_save_snapshot(snapshot)?.wait()
+        self.write_alone(self.save_snapshot_batch(snapshot)?, Ack::Durable)
     }
 
     /// Like [`LogStore::save_snapshot`], but does not wait for the disk.
@@ -258,17 +280,21 @@ impl LogStore {
     /// # Errors
     /// If the log ends before the snapshot, or has failed.
     pub fn submit_save_snapshot(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
+        self.submit_if_any(self.save_snapshot_batch(snapshot)?, Ack::Durable)
+    }
+
+    fn save_snapshot_batch(&self, snapshot: &Snapshot) -> Result<Option<Batch>, Error> {
         let index = LogIndex(snapshot.get_metadata().index);
         let last = self.group.bounds().map_or(LogIndex(self.base().0), IndexRange::last);
         if index > last {
             return Err(Refusal::BeyondEnd { index, last }.into());
         }
         if index.0 < self.newest_snapshot_index()? {
-            return Ok(self.group.earlier_writes());
+            return Ok(None);
         }
         let mut batch = Batch::new();
         self.set_snapshot(&mut batch, snapshot)?;
-        self.group.submit(batch, Ack::Durable)
+        Ok(Some(batch))
     }
 
     fn newest_snapshot_index(&self) -> Result<u64, Error> {
@@ -287,7 +313,8 @@ impl LogStore {
     /// # Errors
     /// If the log ends before `first - 1`, or the write or the sync fails.
     pub fn compact_before(&self, first: u64) -> Result<(), Error> {
-        self.submit_compact_before(first)?.wait()
+        self.write_alone(self.compact_before_batch(first)?, Ack::Durable)?;
+        self.group.free_space()
     }
 
     /// Like [`LogStore::compact_before`], but does not wait for the disk.
@@ -295,10 +322,14 @@ impl LogStore {
     /// # Errors
     /// If the log ends before `first - 1`, or has failed.
     pub fn submit_compact_before(&self, first: u64) -> Result<Persisting, Error> {
+        self.submit_compaction(self.compact_before_batch(first)?)
+    }
+
+    fn compact_before_batch(&self, first: u64) -> Result<Option<Batch>, Error> {
         let group = &self.group;
         let last = LogIndex(first.saturating_sub(1));
         if last.0 <= self.base().0 {
-            return self.submit_compaction(None);
+            return Ok(None);
         }
         let mut batch = Batch::new();
         // The engine refuses an index that it does not have.
@@ -308,7 +339,7 @@ impl LogStore {
         if group.state().hard.commit < Some(last) {
             group.set_commit(&mut batch, Some(last))?;
         }
-        self.submit_compaction(Some(batch))
+        Ok(Some(batch))
     }
 
     /// Removes the entries through the index of `snapshot`, unless the log begins after that index.

@@ -21,10 +21,10 @@ pub fn split(log: &Log, names: &[&str], members: &ConfState) -> Result<Vec<LogSt
 }
 
 /// A move to this node: the replica starts empty, and gets the leader's snapshot in a `Ready`.
-/// `term` is the term in the group's tombstone, or 0 if the group was never here.
-pub fn add_replica(log: &Log, name: &str, term: u64) -> Result<LogStore, Error> {
+/// `term` and `vote` are those in the group's tombstone, or 0 if the group was never here.
+pub fn add_replica(log: &Log, name: &str, term: u64, vote: u64) -> Result<LogStore, Error> {
     let (store, _awaited_with_the_next_write) = log.submit_create(name)?;
-    store.set_hardstate(&HardState { term, ..HardState::default() })?;
+    store.set_hardstate(&HardState { term, vote, ..HardState::default() })?;
     Ok(store)
 }
 

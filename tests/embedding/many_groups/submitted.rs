@@ -96,6 +96,21 @@ fn a_submitted_write_is_read_at_once_and_is_durable_after_the_wait() {
 }
 
 #[test]
+fn a_blocking_call_with_nothing_to_write_does_not_wait_for_earlier_writes() {
+    let groups = open(&SimFs::new(Profile::Drop));
+    let store = groups.create_with_snapshot("a", &snapshot(5)).unwrap();
+    let before = groups.counters().syncs;
+    let earlier = store.submit_set_hardstate(&hard_state(6, 2, 5)).unwrap();
+    store.set_commit(5).unwrap();
+    store.compact(&snapshot(4)).unwrap();
+    store.compact_before(6).unwrap();
+    store.save_snapshot(&snapshot(4)).unwrap();
+    assert_eq!(groups.counters().syncs, before);
+    earlier.wait().unwrap();
+    assert_eq!(groups.counters().syncs, before + 1);
+}
+
+#[test]
 fn a_write_that_nobody_waits_for_becomes_durable() {
     let fs = SimFs::new(Profile::Drop);
     let clock = SimClock::new();
@@ -199,9 +214,9 @@ fn the_example_of_the_manual_runs() {
     let node = RawNode::new(&Config::new(1), stores[0].clone(), &logger).unwrap();
     assert_eq!((node.raft.term, node.raft.raft_log.committed), (5, 5));
     example::remove_replicas(&groups, &["b", "c"]).unwrap();
-    example::add_replica(&groups, "b", 7).unwrap();
-    example::add_replica(&groups, "d", 0).unwrap();
+    example::add_replica(&groups, "b", 7, 2).unwrap();
+    example::add_replica(&groups, "d", 0, 0).unwrap();
     let found = open(&after_power_cut(&fs));
     assert_eq!(found.names(), ["a", "b", "d"]);
-    assert_eq!(outline(&found.open("b").unwrap()).0, hard_state(7, 0, 0));
+    assert_eq!(outline(&found.open("b").unwrap()).0, hard_state(7, 2, 0));
 }
