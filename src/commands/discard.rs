@@ -197,6 +197,11 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
             ),
             step_to_accept(Losses::ENTRIES, &context),
         ]),
+        gate::Error::OnlySnapshot { .. } => Failure::new(Kind::Loss, message).hints([
+            Step::say("start the application, check that it has its data, and repeat this command after it has written further entries"),
+            elsewhere,
+            step_to_accept(Losses::ENTRIES, &context),
+        ]),
         other => refusal(other, &context),
     })
 }

@@ -5,6 +5,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::rc::Rc;
 
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::{EntryPayload, Vote};
 use protobuf::Message;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::storage::MemStorage;
@@ -14,6 +16,7 @@ use serde_json::{Value, json};
 
 use super::generator::{Grouping, History, MarkEncoding, RaftRsStore};
 use super::tables::{Cell, Contents, Type};
+use crate::embedding::{Types, block_on, log_id};
 use crate::support::case::Case;
 
 const CONVERT: &str = "migrate n --to fastlog --in-place --other-tables-to n/state.redb";
@@ -158,6 +161,29 @@ fn a_snapshot_with_data_is_left_out_silently_only_if_it_is_applied() {
     case.says(&plan, 12, &["stale-state-machine"]);
     set_applied(&case, 2, 90);
     case.raftlog(0, ROLL_BACK);
+    case.raftlog(0, "discard n");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_snapshot_that_was_left_out_blocks_discard_until_its_group_has_run_on() {
+    let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
+    let case = converted(&store);
+    let groups = builder(&case).open_groups().unwrap();
+    install(&groups.open("2").unwrap(), 2, 90, b"state");
+    groups.close().unwrap();
+    case.raftlog(3, ROLL_BACK);
+    case.says("discard n", 12, &["snapshot", "group 2"]);
+    case.raftlog(0, "discard n --dry-run --allow-loss entries");
+
+    let run_on = |histories: &[History]| {
+        fs::remove_file(case.path("n/raft.redb")).unwrap();
+        store.files(histories).contents.write(&case.path("n/raft.redb"));
+    };
+    run_on(&[History::after(Some(1), (40, 6), 9), History::after(Some(2), (90, 7), 0)]);
+    case.says("discard n", 12, &["snapshot", "group 2"]);
+    run_on(&[aged(1), History::after(Some(2), (90, 7), 1)]);
+    case.raftlog(0, "discard n");
 }
 
 #[test]
@@ -200,10 +226,144 @@ fn the_own_rows_of_a_removed_group_stay_without_its_log() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_group_that_is_missing_without_a_removal_blocks_discard() {
+    for (kept, lost) in [(1, "group 2"), (2, "group 1")] {
+        let case = converted(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata));
+        case.raftlog(0, &format!("migrate {FASTLOG} part --to fastlog --group {kept}"));
+        case.run(0, &format!("rm -r {FASTLOG} && mv part {FASTLOG}"));
+        case.says("discard n", 12, &[lost]);
+
+        // The removal of another group is no excuse, and neither is a rollback.
+        let groups = builder(&case).open_groups().unwrap();
+        split_off(&groups, 3);
+        split_off(&groups, 4);
+        groups.remove("3").and_then(|()| groups.close()).unwrap();
+        case.says("discard n", 12, &[lost]);
+        case.raftlog(0, ROLL_BACK);
+        case.says("discard n", 12, &[lost]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_removal_is_known_after_a_purge_has_deleted_the_name_of_the_group() {
     let case = converted(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata));
-    case.raftlog(0, &format!("migrate {FASTLOG} part --to fastlog --group 1"));
-    case.run(0, &format!("rm -r {FASTLOG} && mv part {FASTLOG}"));
+    let builder = builder(&case).options(|options| options.segment_bytes = Some(16 << 10));
+    let groups = builder.open_groups().unwrap();
+    groups.remove("2").unwrap();
+    let log = groups.open("1").unwrap();
+    let first_segment = case.path(FASTLOG).join("00000001.seg");
+    for index in 44..5000 {
+        if !first_segment.exists() {
+            break;
+        }
+        let entry = Entry { index, term: 7, data: vec![7; 4000].into(), ..Entry::default() };
+        log.append(&[entry]).and_then(|()| log.compact_before(index)).unwrap();
+    }
+    groups.close().unwrap();
+    assert!(!first_segment.exists());
+    assert_eq!(case.report(0, "discard n")["result"]["removed_groups"], json!(["2"]));
+}
+
+const REWRITE: &str = "migrate n --to fastlog --in-place --durability mid";
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn removals_before_and_after_a_rewrite_do_not_block_discard() {
+    let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
+    let case = node(&store, &[1, 2, 3, 4].map(aged));
+    case.raftlog(0, CONVERT);
+    let remove = |name| {
+        let groups = builder(&case).open_groups().unwrap();
+        groups.remove(name).and_then(|()| groups.close()).unwrap();
+    };
+    remove("1");
+    case.raftlog(0, REWRITE);
+    remove("3");
+    assert_eq!(case.report(0, "discard n")["result"]["removed_groups"], json!(["1", "3"]));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_that_is_behind_blocks_discard_unless_it_was_created_again() {
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    let open = || LogStore::builder(case.path(FASTLOG)).open_groups().unwrap();
+    let groups = open();
+    for group in [1, 2] {
+        split_off(&groups, group);
+        let entry = |index| Entry { index, term: 8, ..Entry::default() };
+        groups.open(&group.to_string()).unwrap().append(&[10, 11, 12].map(entry)).unwrap();
+    }
+    groups.close().unwrap();
+    case.raftlog(0, REWRITE);
+
+    let groups = open();
+    let shorter = Entry { index: 10, term: 8, ..Entry::default() };
+    groups.open("2").unwrap().append(&[shorter]).unwrap();
+    split_off(&groups, 3);
+    groups.remove("3").and_then(|()| groups.close()).unwrap();
     case.says("discard n", 12, &["group 2"]);
+
+    let groups = open();
+    groups.remove("2").unwrap();
+    split_off(&groups, 2);
+    groups.close().unwrap();
+    case.raftlog(0, "discard n");
+}
+
+fn blank(index: u64) -> openraft::Entry<Types> {
+    openraft::Entry { log_id: log_id(3, 1, index), payload: EntryPayload::Blank }
+}
+
+/// A store of openraft in JSON. Each of its `groups` has the committed entries from 5 to 20.
+fn openraft_tables(groups: &[u64]) -> Contents {
+    let cell = |bytes: serde_json::Result<Vec<u8>>| Cell::Plain(bytes.unwrap());
+    let mut contents = Contents::new(3);
+    for group in groups {
+        let logs = format!("raft_log_{group}");
+        contents.create(&logs, Type::U64, Type::Bytes);
+        for index in 5..=20 {
+            contents.set(
+                &logs,
+                &Cell::number(index),
+                Some(&cell(serde_json::to_vec(&blank(index)))),
+            );
+        }
+        let records = format!("raft_meta_{group}");
+        contents.create(&records, Type::Str, Type::Bytes);
+        for (key, value) in [
+            ("vote", serde_json::to_vec(&Vote::<u64>::new(3, 1))),
+            ("committed", serde_json::to_vec(&log_id(3, 1, 20))),
+            ("last_purged", serde_json::to_vec(&log_id(3, 1, 4))),
+        ] {
+            contents.set(&records, &Cell::text(key), Some(&cell(value)));
+        }
+    }
+    contents
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_on_openraft_is_rolled_back_after_a_creation_and_a_removal() {
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    openraft_tables(&[1, 2]).write(&case.path("n/raft.redb"));
+    case.raftlog(0, "migrate n --to fastlog --in-place");
+    block_on(async {
+        type Store = raftlog_openraft::LogStore<Types, raftlog_openraft::Json>;
+        let groups = Store::builder(case.path(FASTLOG)).open_groups().await.unwrap();
+        let mut new = groups.create("3").await.unwrap();
+        new.save_vote(&Vote::new(3, 1)).await.unwrap();
+        new.blocking_append(Vec::from_iter((0..=20).map(blank))).await.unwrap();
+        new.save_committed(Some(log_id(3, 1, 20))).await.unwrap();
+        new.purge(log_id(3, 1, 4)).await.unwrap();
+        groups.remove("2").await.unwrap();
+        groups.close().await.unwrap();
+    });
+    assert_eq!(case.report(0, "discard n --dry-run")["result"]["removed_groups"], json!(["2"]));
+    case.raftlog(0, "migrate n --to redb --in-place");
+    openraft_tables(&[1, 3]).assert_same_tables(&Contents::read(&case.path("n/raft.redb"), &[]));
+    assert_eq!(case.report(0, "discard n")["result"]["removed_groups"], json!(["2"]));
 }
 
 fn field_case(name: &str) -> Case {

@@ -121,6 +121,12 @@ pub enum Error {
         in_groups(groups)
     )]
     NotContinued { number: u64, command: String, groups: Vec<GroupId> },
+    #[error(
+        "the old files of change {number} ({command}) may have the only copy of a snapshot{}, because the \
+         node's log does not show that the application has run on",
+        in_groups(groups)
+    )]
+    OnlySnapshot { number: u64, command: String, groups: Vec<GroupId> },
 }
 
 /// Ends a message about these `groups`, if they have names.

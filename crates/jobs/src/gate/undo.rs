@@ -1,6 +1,5 @@
 //! Judges what is done with the old files of earlier changes: bringing them back, and deleting them.
 
-use std::collections::BTreeSet;
 use std::hash::Hash;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,20 +12,22 @@ use crate::gate::loss::{by_group, has_reliable_extent};
 use crate::store::redb::described::ConfirmedLayout;
 
 use crate::gate::overlap::Overlap;
-use crate::gate::removals::{Removals, cannot_lose_a_group};
+use crate::gate::removals::{GroupHistory, KnownFastLog, cannot_lose_a_group, group_of};
 use crate::gate::{Error, Forgone, Gate, Judged, later_state};
 use crate::live;
 use crate::model::change::Losses;
 use crate::model::{GroupId, IndexRange, LogIndex, Severity};
-use crate::node::logs::{ReadLog, end_of};
+use crate::node::logs::{NodeLogs, ReadLog, end_of};
 use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState, tail, watching};
 use crate::source::{NamedSource, Running};
 use crate::state_store;
+use crate::store::embedded::{Instructions, WayBack};
 use crate::store::journal::{GroupEnd, Recorded, Status, resolved};
 use crate::store::open::app_files::schema_of_source;
 use crate::store::open::kept_log;
-use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
+use crate::store::redb::other_tables::StateFile;
+use crate::store::{Format, Level, OpenOptions, OpenStore, SinkOptions, StoreError};
 use crate::verify::{self, Problem, Report};
 use crate::vfs::Fs;
 
@@ -60,16 +61,20 @@ pub fn has_advanced(change: &Recorded, node: &NodeState) -> Option<bool> {
 }
 
 /// Whether the `current` log continues what `change` has left, so that no more is lost than was accepted.
-fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
+fn has_reached_result(
+    change: &Recorded,
+    current: Option<&ReadLog>,
+    given_up: Option<&KnownFastLog>,
+    history: &mut GroupHistory,
+) -> bool {
     // A running server's log may be in a format that cannot be read live.
     let Some(current) = current else { return change.journal.ends.is_some() };
     let Some(ends) = &change.journal.ends else {
         return change.journal.position == Some(position([&current.node]));
     };
     let logs = by_group(&current.node);
-    let id_of = |end: &GroupEnd| end.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
     let has_reached = |end: &&GroupEnd| {
-        let group = id_of(end);
+        let group = group_of(end);
         let Some((term, index)) = logs.get(&group).and_then(|log| log.recency()) else {
             return false;
         };
@@ -86,11 +91,12 @@ fn has_reached_result(change: &Recorded, current: Option<&ReadLog>) -> bool {
             && missing.is_none_or(may_be_replaced)
             && same_index.is_none_or(|found| found.head.term.0 >= end.term)
     };
-    let ended = Vec::from_iter(ends.iter().filter(|end| !has_reached(end)).map(id_of));
-    // The journal does not say how many groups had been removed before the change.
-    let are_gone = ended.iter().all(|group| !logs.contains_key(group));
-    ended.is_empty()
-        || are_gone && Removals::of(current).is_some_and(|removals| removals.explain(0, &ended))
+    let ended = Vec::from_iter(ends.iter().filter(|end| !has_reached(end)).map(group_of));
+    if ended.is_empty() {
+        return true;
+    }
+    history.find_removals(change, &Vec::from_iter(ends.iter().map(group_of)), given_up);
+    ended.iter().all(|group| !logs.contains_key(group) && history.removed.contains(group))
 }
 
 /// Whether `new` lacks only uncommitted entries at the end of the `old` log, which a later leader has replaced.
@@ -114,13 +120,31 @@ fn is_tail_replaced(kept: &ReadLog, old: &Log, new: &Log, overlap: &Overlap) -> 
         && is_uncommitted
 }
 
-/// What the logs that are newer than a change show about the groups of a node.
-#[derive(Default)]
-struct GroupHistory {
-    /// A node that was rolled back has this evidence in its old files.
-    removals: Vec<Removals>,
-    /// The groups of the old files that the application has removed, and that have not returned.
-    gone: BTreeSet<GroupId>,
+/// Fails if a rollback has left out a snapshot of the `old` FastLog, and nothing in the `current` log shows
+/// that the application has its data.
+fn require_snapshots(
+    change: &Recorded,
+    old: &ReadLog,
+    (fs, current): (&dyn Fs, &ReadLog),
+) -> Result<(), Error> {
+    if old.format() != Format::FastLog || !change.journal.is_conversion() {
+        return Ok(());
+    }
+    // The rollback has merged the tables of the state machine into the file of the log.
+    let file = StateFile::peek(fs, current.store()).ok().map(Arc::new);
+    let as_redb = WayBack::new(old.opened.store.as_ref(), &SinkOptions::default())
+        .following(Instructions { file, ..Instructions::default() });
+    let mut groups = as_redb.snapshots_missing_from(current.opened.store.as_ref())?;
+    let old_logs = by_group(&old.node);
+    let new_logs = by_group(&current.node);
+    groups.retain(|group| {
+        new_logs.get(group).map(|log| end_of(log)) <= old_logs.get(group).map(|log| end_of(log))
+    });
+    if groups.is_empty() {
+        return Ok(());
+    }
+    let command = change.journal.command.clone();
+    Err(Error::OnlySnapshot { number: change.number, command, groups })
 }
 
 fn not_continued(change: &Recorded, groups: Vec<GroupId>) -> Error {
@@ -279,8 +303,8 @@ impl Gate<'_> {
     /// groups that only these files have, because the application has removed them.
     ///
     /// # Errors
-    /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy` or `NotContinued`, or if a file cannot
-    /// be read.
+    /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy`, `NotContinued` or `OnlySnapshot`, or
+    /// if a file cannot be read.
     pub fn check_deletion(
         &self,
         node: &Node,
@@ -330,27 +354,36 @@ impl Gate<'_> {
         } else {
             Some(Arc::clone(self.fs))
         };
-        let now = fs.map(|fs| self.read(&fs, self.path, Level::Quick, observer)).transpose()?;
-        let mut later = now.unwrap_or_default();
+        let now = fs.as_ref().map(|fs| self.read(fs, self.path, Level::Quick, observer));
+        let mut later = now.transpose()?.unwrap_or_default();
+        let mut later_fs = fs.unwrap_or_else(|| Arc::clone(self.fs));
         let mut history = GroupHistory::default();
-        history.removals.extend(later.furthest().and_then(Removals::of));
+        history.fastlogs.extend(later.furthest().and_then(|log| KnownFastLog::of(&later_fs, log)));
         for change in changes.iter().rev().filter(has_old_files) {
             // A conversion keeps the end of the log, whatever else it leaves out.
             let has_accepted_loss = change.journal.loses_entries
                 && !change.journal.is_conversion()
                 && node.undoing(change).is_none();
             if !has_accepted_loss {
-                self.require_continuation(node, change, later.furthest(), &mut history, observer)?;
-            } else if !has_reached_result(change, later.furthest()) {
+                let current = (later_fs.as_ref(), later.furthest());
+                self.require_continuation(node, change, current, &mut history, observer)?;
+                continue;
+            }
+            let kept = node.kept_logs(change, self.open).pop();
+            let given_up = kept.map(|log| self.read_alone(&log.kept, observer)).transpose()?;
+            let old = given_up.as_ref().and_then(NodeLogs::furthest);
+            let old_fastlog = old.and_then(|log| KnownFastLog::of(self.fs, log));
+            if !has_reached_result(change, later.furthest(), old_fastlog.as_ref(), &mut history) {
                 return Err(not_continued(change, Vec::new()));
             }
             // That consent covers all that the node had then, so earlier logs are compared with that.
-            if has_accepted_loss && let Some(given_up) = node.kept_logs(change, self.open).pop() {
-                later = self.read_alone(&given_up.kept, observer)?;
+            if let Some(given_up) = given_up {
+                later = given_up;
+                later_fs = Arc::clone(self.fs);
                 if !later.furthest().is_some_and(|log| has_reliable_extent(&log.node)) {
                     break;
                 }
-                history.removals = Vec::from_iter(later.furthest().and_then(Removals::of));
+                history.fastlogs = Vec::from_iter(old_fastlog);
             }
         }
         Ok(Vec::from_iter(history.gone))
@@ -437,7 +470,7 @@ impl Gate<'_> {
         &self,
         node: &Node,
         change: &Recorded,
-        current: Option<&ReadLog>,
+        (current_fs, current): (&dyn Fs, Option<&ReadLog>),
         history: &mut GroupHistory,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
@@ -456,18 +489,26 @@ impl Gate<'_> {
                     _ => ended.push(log.group.clone()),
                 }
             }
-            if continues_any && !change.journal.loses_entries && cannot_lose_a_group(current) {
-                ended.retain(|group| by_group.contains_key(group) || group.name().is_none());
+            let old_fastlog = KnownFastLog::of(self.fs, &old);
+            let groups = old.opened.store.groups()?;
+            if !ended.is_empty() || groups.iter().any(|group| !by_group.contains_key(group)) {
+                history.find_removals(change, &groups, old_fastlog.as_ref());
             }
-            let removed_before = old.opened.store.removed_groups();
-            if !ended.is_empty()
-                && !history.removals.iter().any(|log| log.explain(removed_before, &ended))
-            {
+            ended.retain(|group| !history.removed.contains(group));
+            if continues_any && !change.journal.loses_entries && cannot_lose_a_group(current) {
+                ended.retain(|group| {
+                    by_group.contains_key(group)
+                        || group.name().is_none()
+                        || !history.has_outlasted_fastlogs(group)
+                });
+            }
+            if !ended.is_empty() {
                 return Err(not_continued(change, ended));
             }
+            require_snapshots(change, &old, (current_fs, current))?;
             let named = old.node.logs.iter().map(|log| &log.group).filter(|id| id.name().is_some());
             history.gone.extend(named.filter(|group| !by_group.contains_key(group)).cloned());
-            history.removals.extend(Removals::of(&old));
+            history.fastlogs.extend(old_fastlog);
         }
         Ok(())
     }

@@ -160,11 +160,6 @@ pub trait Store: LogSource + RecordScan {
     fn withheld_bytes(&self, _index: LogIndex) -> Option<u64> {
         None
     }
-    /// How many groups were removed from the store, if it records that.
-    #[doc(hidden)]
-    fn removed_groups(&self) -> u64 {
-        0
-    }
     /// What the files show about the start of the cluster.
     #[doc(hidden)]
     fn origin(&self) -> super::LogOrigin {

@@ -1,7 +1,7 @@
 //! Some stores of raft-rs have no record for a snapshot: they give its data to the state machine, and keep
 //! only a purge mark and the ConfState. An adapter stores every snapshot, so a rollback leaves that record out.
 
-use crate::api::StoreError;
+use crate::api::{Store, StoreError};
 use crate::codec::raft_protobuf::{snapshot, snapshot_has_data};
 use crate::formats::embedded::way_back::old_records::OldRecords;
 use crate::formats::embedded::{GroupLayout, Record, WayBack};
@@ -97,4 +97,48 @@ impl WayBack<'_> {
         }
         Ok(unproven)
     }
+
+    /// The groups that begin at a snapshot with data which the `later` log has not stored, and which the file
+    /// in the instructions does not show to be applied. Unlike [`WayBack::unproven_snapshots`], this does not
+    /// depend on the layout that the rollback was given.
+    ///
+    /// # Errors
+    /// Those of the two stores and of that file.
+    #[doc(hidden)]
+    pub fn snapshots_missing_from(&self, later: &dyn Store) -> Result<Vec<GroupId>, StoreError> {
+        let later_groups = later.groups()?;
+        let mut missing = Vec::new();
+        let mut applied_keys = None;
+        for group in self.store.groups()?.into_iter().filter(|group| later_groups.contains(group)) {
+            let state = self.completed_state(&group)?;
+            let Some(layout) = GroupLayout::of(&state).filter(GroupLayout::is_protobuf) else {
+                continue;
+            };
+            let index = layout.whole_record(&state, Record::Snapshot).and_then(index_of_data);
+            let start = state.compacted.map(|start| start.index);
+            if index.is_none() || index != start || !layout.is_guessed(&state, Record::Snapshot) {
+                continue;
+            }
+            let records = later.state(&group)?.stable;
+            if records.values().any(|value| index_of_data(&value.bytes) >= index) {
+                continue;
+            }
+            if applied_keys.is_none()
+                && let Some(file) = &self.instructions.file
+            {
+                applied_keys = Some(AppliedKeys::read(file, layout.codec())?);
+            }
+            let applied = applied_keys.as_ref().and_then(|keys| keys.highest(Some(&group))?.index);
+            if applied < index {
+                missing.push(group);
+            }
+        }
+        Ok(missing)
+    }
+}
+
+/// The index of the snapshot in `record`, if that snapshot has data.
+fn index_of_data(record: &[u8]) -> Option<LogIndex> {
+    let (id, _) = snapshot(record)?;
+    snapshot_has_data(record).then_some(id.index)
 }
