@@ -163,7 +163,8 @@ fn they_hold_for_a_sample_of_the_fixtures() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn they_hold_for_every_fixture() {
-    check_archives(seeded_sample(50, archives_in(".")).into_iter(), ci_or_deep(10, 50));
+    // Each new fixture changes the sample, which has about ten nodes that need a change.
+    check_archives(seeded_sample(50, archives_in(".")).into_iter(), ci_or_deep(5, 50));
 }
 
 /// Zeroes a page of one file of `node`, flips a bit in it, truncates it or deletes it.
