@@ -90,7 +90,7 @@ impl<'f> RedbFile<'f> {
         read_exact_at(file, 0, &mut header)?;
         let number = |at| u32_at(&header, at).map_or(0, u64::from);
         let slot_at = if header[9] & 1 == 0 { 64 } else { 192 };
-        let is_known = matches!(header[slot_at], 2 | 3) && number(12) == PAGE_BYTES;
+        let is_known = matches!(header.get(slot_at), Some(2 | 3)) && number(12) == PAGE_BYTES;
         if !header.starts_with(MAGIC) || !is_known {
             return Err(malformed());
         }
@@ -101,7 +101,8 @@ impl<'f> RedbFile<'f> {
             region_data_pages: number(20),
             tables: BTreeMap::new(),
         };
-        let root = u64_at(&header, slot_at + 8).filter(|_| header[slot_at + 1] != 0);
+        let has_root = header.get(slot_at + 1).is_some_and(|flag| *flag != 0);
+        let root = if has_root { u64_at(&header, slot_at + 8) } else { None };
         let mut tables = BTreeMap::new();
         opened.visit_backwards(&Table { root, ..Table::default() }, &mut |name, definition| {
             if let Some(table) = Table::read(definition) {
