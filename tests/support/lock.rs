@@ -36,7 +36,10 @@ impl ServerLock {
 
 impl Drop for ServerLock {
     fn drop(&mut self) {
-        self.0 = None;
+        // A child closes its descriptors one by one, so its copy of this one can outlive the pipe.
+        if let Some(file) = self.0.take() {
+            file.unlock().expect("unlocked");
+        }
         wait_for_starting_children();
     }
 }
