@@ -112,16 +112,16 @@ is_converted() {
 
 check_paths() {
     if [ ! -d "$NEW_LOG" ] && [ -e "$NEW_LOG.importing" ]; then
-        refuse 10 "An import was interrupted: start the new application once."
+        refuse "$EXIT_NOT_FOUND" "An import was interrupted: start the new application once."
     fi
     if [ ! -e "$NEW_LOG" ] && [ -e "$BACKUPS/$archive_name" ]; then
-        refuse_file 10 "$NEW_LOG does not exist.
+        refuse_file "$EXIT_NOT_FOUND" "$NEW_LOG does not exist.
 If an earlier run was interrupted after the conversion, start the application, and run:
 raftlog discard '$NEW_LOG' --move-to '$BACKUPS'
 If the FastLog had another path, repeat this script with that path in NEW_LOG."
     fi
     for file in "$NEW_LOG" ${STATE:+"$STATE"}; do
-        [ -e "$file" ] || refuse_file 10 "$file does not exist."
+        [ -e "$file" ] || refuse_file "$EXIT_NOT_FOUND" "$file does not exist."
     done
     check_backups
 }
@@ -175,6 +175,49 @@ finish() {
 
 # BEGIN shared steps. In the repository, edit packaging/scripts/shared.in and run `update` there.
 
+# The exit codes of raftlog, which the script uses too. `raftlog explain NUMBER` describes each.
+EXIT_FINDINGS=1
+EXIT_USAGE=2
+EXIT_WARNINGS=3
+EXIT_NOT_FOUND=10
+EXIT_LOCKED=11
+EXIT_REFUSED=12
+EXIT_MISMATCH=13
+EXIT_IO=14
+# A shell reports a signal as 128 plus its number.
+EXIT_HUP=129
+EXIT_INT=130
+EXIT_TERM=143
+# The exit code of `flock -n` if another process holds the lock.
+FLOCK_IS_BUSY=1
+
+# The global variables, besides the settings. Any other variable is used by only one function.
+#
+#   variable          set by                    meaning
+#   code, output      capture, run              the exit code and the output of the last command
+#   live              rehearse, capture_live    "yes" once the application was found running
+#   may_have_changed  stop_node, convert_node   "yes" if the conversion may have touched the node
+#   exit_code         main, any failed step     the exit code of the script
+#   start_code        start_node                the exit code of START
+#   finish_code       finish_or_record_failure  the exit code of the steps that follow START
+#   source_log        choose_paths              the log before the conversion
+#   target_log        choose_paths              the log after the conversion
+#   moved_to          choose_paths              the FastLog that the placeholder at LOG names, if any
+#   backed_up         choose_paths              the directory that is backed up
+#   copy              choose_paths              its temporary copy; empty if it is archived at once
+#   archive           each script               its archive
+#   flags_hint        each script               which settings stand for which flags of raftlog
+#
+# Only in to-fastlog.sh:
+#
+#   unconverted       choose_paths              the file that marks the archive of a failed run
+#   archive_report    check_archive             the JSON in which verify has described the archive
+#
+# Only in to-redb.sh:
+#
+#   archive_name      the script                the file name of the archive
+#   destination       choose_archive            the directory for the archive and the old files
+
 # Output. A full disk or a closed pipe must not end the script while the node is stopped.
 
 say() {
@@ -194,7 +237,7 @@ refuse_file() {
     capture raftlog verify --json "$DATA"
     if has_json_field code R137; then
         capture raftlog verify "$DATA"
-        refuse 1 "$output"
+        refuse "$EXIT_FINDINGS" "$output"
     fi
     refuse "$@"
 }
@@ -205,7 +248,7 @@ capture() {
     output=$("$@" 2>&1) || code=$?
 }
 
-# Runs raftlog, prints its output, and sets $code. Exit code 3 means success with warnings.
+# Runs raftlog, prints its output, and sets $code. Warnings count as success.
 run() {
     if [ -t 2 ]; then
         # raftlog draws its progress on the terminal. Without input, it asks no questions.
@@ -216,7 +259,7 @@ run() {
     fi
     case $code in
         0) say "$output" ;;
-        3) say "$output" >&2 ;;
+        "$EXIT_WARNINGS") say "$output" >&2 ;;
         *)
             say "$output" >&2
             return "$code"
@@ -284,7 +327,7 @@ read_arguments() {
             ;;
         *)
             usage >&2
-            exit 2
+            exit "$EXIT_USAGE"
             ;;
     esac
     : "${DATA:?is the data directory: set it}"
@@ -298,14 +341,14 @@ read_arguments() {
 # The locks are file descriptors 7 to 9, which are closed for STOP and START. raftlog inherits
 # them, so that a conversion that outlives a killed script still excludes a second run.
 lock_node() {
-    [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
-    [ -r "$DATA" ] || refuse 14 "DATA is $DATA, which is not readable."
+    [ -d "$DATA" ] || refuse "$EXIT_NOT_FOUND" "DATA is $DATA, which is not a directory."
+    [ -r "$DATA" ] || refuse "$EXIT_IO" "DATA is $DATA, which is not readable."
     if [ -d "$BACKUPS" ] && [ -r "$BACKUPS" ]; then
         exec 8< "$BACKUPS"
-        try_lock 8 "$BACKUPS" || refuse 11 "Another run has locked $BACKUPS. Wait until it ends."
+        try_lock 8 "$BACKUPS" || refuse "$EXIT_LOCKED" "Another run has locked $BACKUPS. Wait until it ends."
     fi
     lock_data
-    lock_old_files || refuse 11 "Another run is finishing its work on $DATA. Wait until it ends."
+    lock_old_files || refuse "$EXIT_LOCKED" "Another run is finishing its work on $DATA. Wait until it ends."
 }
 
 # From START on, a run holds a folder of old files instead of DATA.
@@ -330,7 +373,7 @@ lock_data() {
     # Another run may be about to make its lock shared.
     sleep 1
     capture flock -n -s 9
-    [ "$code" != 0 ] || refuse 11 "Another run or another program has locked $DATA. Wait until it ends."
+    [ "$code" != 0 ] || refuse "$EXIT_LOCKED" "Another run or another program has locked $DATA. Wait until it ends."
     say "warning: another program has locked $DATA, so a second run with another BACKUPS is not detected" >&2
 }
 
@@ -338,7 +381,7 @@ lock_data() {
 try_lock() {
     capture flock -n "$1"
     # BusyBox also exits with 1 after an error, but not silently.
-    if [ "$code" = 1 ] && [ -z "$output" ]; then
+    if [ "$code" = "$FLOCK_IS_BUSY" ] && [ -z "$output" ]; then
         return 1
     fi
     if [ "$code" != 0 ]; then
@@ -347,32 +390,32 @@ try_lock() {
 }
 
 require_command() {
-    command -v "${1%% *}" > /dev/null || refuse 2 "There is no such command: $1"
+    command -v "${1%% *}" > /dev/null || refuse "$EXIT_USAGE" "There is no such command: $1"
 }
 
 check_backups() {
     if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then
-        refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."
+        refuse "$EXIT_USAGE" "BACKUPS is $BACKUPS, which is not a writable directory."
     fi
     if is_inside "$backed_up" "$BACKUPS"; then
-        refuse 12 "BACKUPS is $BACKUPS, which is inside $backed_up."
+        refuse "$EXIT_REFUSED" "BACKUPS is $BACKUPS, which is inside $backed_up."
     fi
     if [ -d "$copy" ] && [ -f "$copy/source" ] && ! has_copy; then
-        refuse 12 "$copy is the copy of another node: finish that node first, or use another BACKUPS."
+        refuse "$EXIT_REFUSED" "$copy is the copy of another node: finish that node first, or use another BACKUPS."
     fi
 }
 
-# Like capture, but uses a live copy if the application is running (exit code 11).
+# Like capture, but uses a live copy if the application has locked its log.
 # Sets $code to "skipped" if only the live copy has failed.
 capture_live() {
     capture "$@" ${live:+--live}
-    if [ "$code" = 11 ] && [ -z "$live" ]; then
+    if [ "$code" = "$EXIT_LOCKED" ] && [ -z "$live" ]; then
         live=yes
         capture "$@" --live
     fi
-    if [ "$live,$code" = yes,11 ]; then
+    if [ "$live,$code" = "yes,$EXIT_LOCKED" ]; then
         code=skipped
-    elif [ "$live,$code" = yes,14 ] && lacks_room_for_live_copy "$@"; then
+    elif [ "$live,$code" = "yes,$EXIT_IO" ] && lacks_room_for_live_copy "$@"; then
         code=skipped
     fi
 }
@@ -398,16 +441,16 @@ rehearse() {
 # The dry run does not check every directory that the conversion changes.
 require_writable() {
     if [ -d "$1" ] && [ ! -w "$1" ]; then
-        refuse 14 "The conversion would fail, because $1 is not writable."
+        refuse "$EXIT_IO" "The conversion would fail, because $1 is not writable."
     fi
 }
 
 # Judges the captured dry run of the backup.
 check_backup_plan() {
     case $code in
-        0 | 3) ;;
+        0 | "$EXIT_WARNINGS") ;;
         skipped) say "note: no live copy can be made, so the backup is not rehearsed" >&2 ;;
-        1) refuse 1 "$output" ;;
+        "$EXIT_FINDINGS") refuse "$EXIT_FINDINGS" "$output" ;;
         *) refuse_plan "The backup would fail." ;;
     esac
 }
@@ -415,7 +458,7 @@ check_backup_plan() {
 rehearse_conversion() {
     capture_live migrate --dry-run
     case $code in
-        0 | 3) check_space ;;
+        0 | "$EXIT_WARNINGS") check_space ;;
         skipped) say "note: no live copy can be made, so the log is checked only after the stop" >&2 ;;
         *) refuse_plan "The conversion would fail." ;;
     esac
@@ -424,7 +467,7 @@ rehearse_conversion() {
 refuse_plan() {
     say "$output" >&2
     case $code in
-        1 | 14) refuse "$code" "$1" ;; # No flag helps against damage or an I/O error.
+        "$EXIT_FINDINGS" | "$EXIT_IO") refuse "$code" "$1" ;; # No flag helps against damage or an I/O error.
         *) refuse "$code" "$1 $flags_hint" ;;
     esac
 }
@@ -442,7 +485,7 @@ check_space() {
         log_bytes=$(migrate --dry-run ${live:+--live} --json 2> /dev/null | json_number space_needed_bytes)
     fi
     needed=$(((archive_bytes + ${log_bytes:-0}) / 1024 + $(used_kib "$source_log")))
-    [ "$free" -ge "$needed" ] || refuse 14 "BACKUPS needs $needed KiB, but only $free KiB are free."
+    [ "$free" -ge "$needed" ] || refuse "$EXIT_IO" "BACKUPS needs $needed KiB, but only $free KiB are free."
 }
 
 set_earlier_copy_aside() {
@@ -460,9 +503,9 @@ stop_node() {
     may_have_changed=
     # However the script ends before START, the operator learns that the node is down.
     trap report_stopped_node EXIT
-    trap 'exit 129' HUP
-    trap 'exit 130' INT
-    trap 'exit 143' TERM
+    trap 'exit "$EXIT_HUP"' HUP
+    trap 'exit "$EXIT_INT"' INT
+    trap 'exit "$EXIT_TERM"' TERM
 }
 
 has_unfinished_change() {
@@ -503,9 +546,9 @@ convert_node() {
     run migrate || exit_code=$?
     case $code in
         0) ;;
-        3) check_warnings ;;
-        1 | 13) keep_backup_and_exit ;;
-        2 | 11 | 12)
+        "$EXIT_WARNINGS") check_warnings ;;
+        "$EXIT_FINDINGS" | "$EXIT_MISMATCH") keep_backup_and_exit ;;
+        "$EXIT_USAGE" | "$EXIT_LOCKED" | "$EXIT_REFUSED")
             may_have_changed=
             remove_copy
             rm -f "$archive"
@@ -536,8 +579,8 @@ check_converted_node() {
     capture raftlog verify --alone "$target_log"
     case $code in
         0) ;;
-        3) say "$output" >&2 ;;
-        11) START=true ;;
+        "$EXIT_WARNINGS") say "$output" >&2 ;;
+        "$EXIT_LOCKED") START=true ;;
         *) refuse "$code" "$output" ;;
     esac
 }
