@@ -250,7 +250,9 @@ fn a_member_is_told_when_it_may_start() {
     site.run(0, "raftlog backup n1 n1.tar.gz");
     site.refuses("n1.tar.gz", "n2", "--allow-loss");
     site.run(0, "rm -r n1/*");
-    assert_ne!(site.restore("n1.tar.gz n1")["conditions"], Value::Array(Vec::new()));
+    let change = site.restore("n1.tar.gz n1");
+    let first = change["conditions"][0].as_str().expect("a condition");
+    assert!(first.contains("3 voters"), "{change}");
 }
 
 #[test]

@@ -104,7 +104,11 @@ fn records(dir: &Path) -> Vec<Value> {
             Some("snapshot marker") => 5,
             _ => return None,
         };
-        assert_ne!(line["checksum"], "bad");
+        // The first record of a log only starts the chain of checksums.
+        let starts_chain = number == 4 && line["checksum"] == "none";
+        if !starts_chain {
+            assert_eq!(line["checksum"], "ok", "{line}");
+        }
         let file = Path::new(line["place"]["file"].as_str().expect("a file"));
         Some(json!({
             "file": file.file_name().expect("a name").to_string_lossy(),

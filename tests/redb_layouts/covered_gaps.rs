@@ -53,7 +53,7 @@ fn a_number_in_the_data_of_a_snapshot_excuses_no_hole() {
         let case = bincode_node(indexes, [snapshot, 1], br#"{"name":"x"}"#);
         assert_damaged(&case, "R101");
         let report = case.json("migrate n --to fastlog --in-place --dry-run");
-        assert_ne!(report["exit_code"], 0, "{report}");
+        assert_eq!(report["exit_code"], 12, "{report}");
         let losses = report["result"]["plan"]["losses"].as_array().into_iter().flatten();
         assert_eq!(losses.filter(|loss| loss["accepted"] == true).count(), 0, "{report}");
     }
@@ -109,5 +109,5 @@ fn a_reading_that_an_old_entry_fits_by_chance_is_no_proof_of_damage() {
         ("snapshot", [&numbers(&[2, 1, 130, 5])[..], b"state"].concat()),
     ];
     let report = node((1..=20).map(row).collect(), records).json("verify n");
-    assert_ne!(report["exit_code"], 1, "{report}");
+    assert_eq!(report["exit_code"], 0, "{report}");
 }

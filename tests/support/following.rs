@@ -58,10 +58,11 @@ impl Following {
         loop {
             let line = self.lines.next()?.expect("a line");
             let line: Value = serde_json::from_str(&line).expect("JSON");
-            assert_ne!(line["type"], "finding", "{line}");
-            if line["type"] == "entry" {
-                let number = |key: &str| line[key].as_u64().expect("a number");
-                return Some((number("index"), number("term")));
+            let number = |key: &str| line[key].as_u64().expect("a number");
+            match line["type"].as_str() {
+                Some("entry") => return Some((number("index"), number("term"))),
+                Some("source" | "hard-state" | "summary") => {}
+                _ => panic!("expected an entry: {line}"),
             }
         }
     }

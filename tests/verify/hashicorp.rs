@@ -261,12 +261,12 @@ fn snapshots_of_rqlite_are_held_against_their_checksums() {
 
 #[test]
 fn rqlite_needs_every_file_of_its_snapshots_unless_it_is_merging_them() {
-    for file in ["", "/meta.json", "/data.db.crc32"] {
+    for (file, code_while_merging) in [("", 0), ("/meta.json", 3), ("/data.db.crc32", 0)] {
         let case = Case::of("rqlite-snapshots");
         case.remove(&format!("{FULL}{file}"));
         error(&case, "good", "R109");
         write(&case, "good/wsnapshots/REAP_PLAN", "{}");
-        assert_ne!(case.json("verify good")["exit_code"], 1);
+        assert_eq!(case.json("verify good")["exit_code"], code_while_merging, "{file}");
     }
 }
 

@@ -70,33 +70,37 @@ fn first_change(report: &Value) -> Option<String> {
     Some(first.replace(" --json", ""))
 }
 
-/// Follows the steps of `check` until they change nothing more.
-fn refusal(case: &Case, check: &str) -> Option<String> {
+/// Follows the steps of `check` until they change nothing more. Returns how many have run, or why
+/// one of them did not help.
+fn run_steps(case: &Case, check: &str) -> Result<usize, String> {
     let mut seen = Vec::new();
     let mut report = case.json(check);
     while let Some(command) = first_change(&report) {
         let situation = (command.clone(), report["findings"].take());
         if seen.contains(&situation) {
-            return Some(format!("`{command}` is printed again"));
+            return Err(format!("`{command}` is printed again"));
         }
         seen.push(situation);
         report = case.json(&command);
         if [12, 13, 15].map(Value::from).contains(&report["exit_code"]) {
-            return Some(format!("`{command}`: {}", report["error"]["message"]));
+            return Err(format!("`{command}`: {}", report["error"]["message"]));
         }
         if report["command"] != "recover" {
             report = case.json(check);
         }
     }
-    None
+    Ok(seen.len())
 }
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 #[expect(clippy::print_stdout, reason = "a failure shows the seeds")]
 fn no_step_for_seeded_damage_is_refused_or_repeated() {
+    /// Some damage is harmless, and some needs a step that only an operator can complete.
+    const STEPS_PER_ROUND_MIN: usize = 5;
     let mut refused = 0;
     for round in seeded_sample(3, 0..20) {
+        let mut steps = 0;
         for (position, (fixture, folder, given)) in CLUSTERS.into_iter().enumerate() {
             let seed = 100 * round + position as u64;
             let mut random = Rng::with_seed(seed);
@@ -109,11 +113,16 @@ fn no_step_for_seeded_damage_is_refused_or_repeated() {
                     damage(&case.path(node), &mut random);
                 }
             }
-            if let Some(why) = refusal(&case, &format!("{check} {given}")) {
-                println!("seed {seed}, {fixture} {folder}: {why}");
-                refused += 1;
+            match run_steps(&case, &format!("{check} {given}")) {
+                Ok(count) => steps += count,
+                Err(why) => {
+                    println!("seed {seed}, {fixture} {folder}: {why}");
+                    refused += 1;
+                }
             }
         }
+        println!("round {round}: {steps} steps have run");
+        assert!(steps >= STEPS_PER_ROUND_MIN);
     }
     assert_eq!(refused, 0);
 }
@@ -140,7 +149,8 @@ fn a_sole_voter_is_rebuilt_from_its_store_or_its_newest_snapshot() {
     case.says("verify lost-term", 1, &["up to 131", "--allow-loss entries"]);
     case.run(0, "raftlog rewind lost-term --before 132 --out copy || [ $? = 3 ]");
     for node in ["etcd-no-snap", "lost-term"] {
-        assert_eq!(refusal(&case, &format!("verify {node}")), None);
+        let steps = run_steps(&case, &format!("verify {node}")).unwrap();
+        assert!(steps >= 1, "{node}");
         assert_eq!(case.start(node)["starts"], "yes", "{node}");
     }
     assert!(case.path("lost-term/.raftlog/1/later-writes.sh").exists());
@@ -265,10 +275,10 @@ fn any_one_file_of_a_restored_member_shows_its_restore() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_damaged_member_of_a_restored_cluster_needs_no_choice() {
-    for loss in &LOSSES[1..] {
+    for (loss, expected) in LOSSES[1..].iter().zip(["repair", "recover", "recover"]) {
         let case = Case::at("repair/etcd-old-restore").below("written");
         case.run(0, &format!("node=n2; {loss}"));
-        assert_ne!(course(&case, "n1 n2"), "choose", "{loss}");
+        assert_eq!(course(&case, "n1 n2"), expected, "{loss}");
     }
 }
 
