@@ -50,7 +50,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand runbook 'Print a script that converts the logs of a cluster, and back'
             cand bench 'Measure log engines and commands on this machine'
             cand formats 'List the formats that raftlog recognises, reads and writes'
-            cand explain 'Explain a finding, an exit code, a loss or a durability level'
+            cand explain 'Explain a finding, an exit code, a loss or a term'
             cand schema 'Print the JSON Schema of a command''s output'
             cand completions 'Print the completion script for a shell'
             cand man 'Write the manual pages into a directory'

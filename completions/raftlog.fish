@@ -56,7 +56,7 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "export" -d 'Print k
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that converts the logs of a cluster, and back'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "bench" -d 'Measure log engines and commands on this machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "formats" -d 'List the formats that raftlog recognises, reads and writes'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "explain" -d 'Explain a finding, an exit code, a loss or a durability level'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "explain" -d 'Explain a finding, an exit code, a loss or a term'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "schema" -d 'Print the JSON Schema of a command\'s output'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "completions" -d 'Print the completion script for a shell'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "man" -d 'Write the manual pages into a directory'

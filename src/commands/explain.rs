@@ -14,13 +14,23 @@ pub fn any_topic() -> Suggested<StringValueParser> {
     Suggested { parser: StringValueParser::new(), words: names }
 }
 
-pub fn run(session: &Session, topic: Option<&str>) -> Result<Exit> {
-    let Some(topic) = topic else { return session.print_text(&session.out.folded(&list())) };
-    let texts = texts(topic, session.out);
-    if texts.is_empty() {
-        return Err(unknown_topic(topic));
+pub fn run(session: &Session, words: &[String]) -> Result<Exit> {
+    if words.is_empty() {
+        return session.print_text(&session.out.folded(&list()));
     }
-    session.print_text(&session.out.folded(&texts.join("\n")))
+    let phrase = words.join(" ");
+    let mut found = texts(&phrase, session.out);
+    if found.is_empty() {
+        // The words may be several topics, such as the codes of one report.
+        for word in words {
+            let of_word = texts(word, session.out);
+            if of_word.is_empty() {
+                return Err(unknown_topic(&phrase));
+            }
+            found.extend(of_word);
+        }
+    }
+    session.print_text(&session.out.folded(&found.join("\n")))
 }
 
 fn unknown_topic(topic: &str) -> Box<Failure> {

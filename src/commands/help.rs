@@ -54,6 +54,17 @@ const COMMON_FLAGS: [&str; 10] = [
     "flush",
 ];
 
+/// The flags of everyday use, for the commands that do not declare them first. Their help begins
+/// with these flags, in this order.
+const FIRST_FLAGS: [(&str, &[&str]); 6] = [
+    ("migrate", &["in-place", "dry-run", "to", "durability"]),
+    ("backup", &["live", "dry-run", "exclude"]),
+    ("restore", &["in-place", "dry-run"]),
+    ("verify", &["live", "before-start", "strict"]),
+    ("inspect", &["entries", "state", "stats", "last", "live"]),
+    ("dump", &["last", "index", "state", "payload", "live"]),
+];
+
 const EXIT_CODES_SHORT: &str = "\
 Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; the others: --help";
 
@@ -144,6 +155,16 @@ fn in_its_section(flag: clap::Arg) -> clap::Arg {
     }
 }
 
+/// Moves the [`FIRST_FLAGS`] of `command` before its other flags.
+fn in_order_of_use(flag: clap::Arg, command: &str) -> clap::Arg {
+    let Some((_, first)) = FIRST_FLAGS.iter().find(|(name, _)| *name == command) else {
+        return flag;
+    };
+    let position = first.iter().position(|name| flag.get_long() == Some(*name));
+    let order = position.unwrap_or(first.len() + flag.get_display_order());
+    flag.display_order(order)
+}
+
 /// `clap` orders sections by their first flags, and moves a flag to the end when it is changed.
 fn with_redb_section_last(command: clap::Command) -> clap::Command {
     let flags = command.get_arguments().filter(|flag| flag.get_help_heading() == Some(REDB));
@@ -191,7 +212,8 @@ pub(super) fn with_help(command: clap::Command) -> clap::Command {
             let flag = if is_output { with_own_shapes(flag, &name) } else { flag };
             let is_unused = flag.get_long().is_some_and(|flag| is_never_used(&name, flag));
             let is_hidden = flag.is_hide_set() || is_unused;
-            in_its_section(with_value_hint(flag).hide(is_hidden))
+            let flag = in_order_of_use(with_value_hint(flag), &name);
+            in_its_section(flag.hide(is_hidden))
         })
         .help_template(format!("{TEMPLATE_HEAD}{{all-args}}{{after-help}}"))
         .before_long_help(examples(&name))

@@ -95,7 +95,8 @@ pub struct Migrate {
     ///
     /// This flag and --redb-format describe the target. The other --redb-* flags describe a redb
     /// source. One exception: if SRC is not a redb file, --redb-schema describes the target.
-    #[arg(long, value_name = "NAME", help_heading = REDB)]
+    /// `raftlog formats` lists the schemas.
+    #[arg(long, value_name = "NAME", help_heading = REDB, hide_possible_values = true)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
     pub to_redb_schema: Option<String>,
     /// File format of a redb target: 2 for applications that use redb 2, 3 for newer versions

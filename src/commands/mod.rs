@@ -124,13 +124,13 @@ enum Command {
         #[command(flatten)]
         messages: MessageArgs,
     },
-    /// Explain a finding, an exit code, a loss or a durability level
+    /// Explain a finding, an exit code, a loss or a term
     Explain {
         /// A finding's code (R114), an exit code by name or number (locked, 11), a loss
-        /// (appended-at), or a durability level or strategy (low, mem-first) [default: list all topics]
-        #[arg(value_name = "CODE", value_parser = explain::any_topic(), hide_possible_values = true)]
+        /// (appended-at), or a term (placeholder, rollback, purge mark) [default: list all topics]
+        #[arg(value_name = "TOPIC", value_parser = explain::any_topic(), hide_possible_values = true)]
         #[arg(value_hint = clap::ValueHint::Other, allow_negative_numbers = true)]
-        topic: Option<String>,
+        topic: Vec<String>,
         #[command(flatten)]
         messages: MessageArgs,
     },
@@ -365,7 +365,7 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         Command::Runbook(given) => runbook::run(session, given),
         Command::Bench(given) => bench::run(&with_output(given.output, given.messages), given),
         Command::Formats { output, messages } => formats::run(&with_output(*output, *messages)),
-        Command::Explain { topic, .. } => explain::run(session, topic.as_deref()),
+        Command::Explain { topic, .. } => explain::run(session, topic),
         Command::Schema { name, .. } => schema::run(session, name),
         Command::Completions { shell, .. } => completions::run(session, *shell),
         Command::Man { dir, messages } => {

@@ -176,34 +176,43 @@ impl GroupArgs {
 }
 
 /// Flags that say where a redb file keeps its log. They are for files in which raftlog cannot
-/// detect this by itself.
+/// detect this by itself. Most commands have them, so the help of a command describes only the first.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RedbArgs {
     /// Layout file that describes where a redb log stores its terms and vote; `inspect --layout`
     /// prints one
+    ///
+    /// If raftlog detects the wrong tables or encoding, there are also --redb-schema, --redb-codec,
+    /// --redb-logs-table, --redb-conf-table, --redb-group-pattern and --redb-file-pattern.
+    /// `raftlog explain redb-flags` describes them.
     #[arg(long, value_name = "FILE", help_heading = REDB, value_parser = layout_file::read)]
     #[arg(conflicts_with_all = ["redb_schema", "redb_logs_table", "redb_conf_table", "redb_codec", "redb_group_pattern"])]
     pub redb_layout: Option<RedbSchema>,
     /// Override the detected redb schema; `raftlog formats` lists the schemas
     #[arg(long, value_name = "NAME", help_heading = REDB, hide_possible_values = true)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(Schema::name)))]
+    #[arg(hide_long_help = true)]
     pub redb_schema: Option<String>,
     /// Table that contains the entries
     #[arg(long, value_name = "TABLE", conflicts_with = "redb_group_pattern")]
-    #[arg(help_heading = REDB)]
+    #[arg(help_heading = REDB, hide_long_help = true)]
     pub redb_logs_table: Option<String>,
     /// Table that contains the vote and term; {} stands for the group
     #[arg(long, value_name = "TABLE", help_heading = REDB)]
+    #[arg(hide_long_help = true)]
     pub redb_conf_table: Option<String>,
     /// Encoding of the entries
     #[arg(long, value_name = "CODEC", help_heading = REDB)]
     #[arg(value_parser = one_of(ValueCodec::IN_REDB, ValueCodec::as_str))]
+    #[arg(hide_long_help = true)]
     pub redb_codec: Option<ValueCodec>,
     /// Name pattern for per-group entry tables, such as log-{}; {} stands for the group
     #[arg(long, value_name = "PATTERN", help_heading = REDB)]
+    #[arg(hide_long_help = true)]
     pub redb_group_pattern: Option<String>,
     /// Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group
     #[arg(long, value_name = "PATTERN", value_parser = file_pattern, help_heading = REDB)]
+    #[arg(hide_long_help = true)]
     pub redb_file_pattern: Option<String>,
 }
 

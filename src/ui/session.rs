@@ -381,7 +381,8 @@ impl Session {
         {
             tell(&undo.lines("undo:", self.err));
         }
-        let steps = step::shown(&answer.next.0, answer.exit != Exit::Ok, self.err);
+        let steps =
+            step::shown(&answer.next.below(&answer.text), answer.exit != Exit::Ok, self.err);
         tell(&step::block("next:", &steps, self.err));
     }
 

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Findings, Order};
-use crate::ui::report::findings::explain_commands;
+use crate::model::{Findings, Order, Rule};
+use crate::ui::report::findings::{codes_to_explain, explain_command};
 use crate::ui::report::{Paint, words};
 
 /// One thing to do.
@@ -24,6 +24,9 @@ pub struct Step {
     /// Whether a healthy node can do without it. See [`Step::routine`].
     #[serde(skip)]
     pub is_routine: bool,
+    /// The code that its command explains.
+    #[serde(skip)]
+    pub explained_code: Option<Rule>,
 }
 
 /// How prominent a step is in text. JSON has all steps, in their given order.
@@ -173,8 +176,17 @@ impl Next {
 
     /// Adds the commands that explain the most severe `findings`.
     pub fn explain(&mut self, findings: &Findings) {
-        let commands = explain_commands(findings).into_iter();
-        self.0.extend(commands.map(|command| Step::run(command).ranked(Rank::Reference)));
+        for code in codes_to_explain(findings) {
+            let step = Step::run(explain_command(code)).ranked(Rank::Reference);
+            self.0.push(Step { explained_code: Some(code), ..step });
+        }
+    }
+
+    /// The steps to print below `report`. Each report has its own rules for hiding findings, and its
+    /// reader needs no explanation of a code that it does not show.
+    pub fn below(&self, report: &str) -> Vec<Step> {
+        let is_printed = |code: Rule| report.contains(&code.to_string());
+        self.0.iter().filter(|step| step.explained_code.is_none_or(is_printed)).cloned().collect()
     }
 
     pub fn steps(&mut self, steps: impl IntoIterator<Item = Step>) {

@@ -61,3 +61,41 @@ fn a_node_that_is_given_with_a_flag_gets_the_same_hints() {
     let case = Case::at("embedding/own-records");
     case.says("migrate --data-dir 01-json", 2, &["--in-place converts the node"]);
 }
+
+/// The long names of the flags that `help` describes, in their order.
+fn described_flags(help: &str) -> Vec<&str> {
+    let (_, flags) = help.split_once("\nOptions:\n").expect("options");
+    let lines =
+        flags.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+    lines.filter_map(|line| line.split_whitespace().find(|word| word.starts_with("--"))).collect()
+}
+
+#[test]
+fn the_everyday_flags_come_first() {
+    for (command, first) in [
+        ("migrate", ["--in-place", "--dry-run"]),
+        ("backup", ["--live", "--dry-run"]),
+        ("restore", ["--in-place", "--dry-run"]),
+        ("verify", ["--live", "--before-start"]),
+    ] {
+        let help = succeed(&[command, "--help"]);
+        assert_eq!(described_flags(&help)[..2], first, "{help}");
+    }
+}
+
+#[test]
+fn the_shared_redb_flags_are_named_by_each_command_and_described_once() {
+    let explanation = succeed(&["explain", "redb-flags"]);
+    assert!(explanation.contains("openraft-bincode2"), "{explanation}");
+    for command in ["inspect", "verify", "migrate", "backup", "restore"] {
+        let help = succeed(&[command, "--help"]);
+        let described = described_flags(&help);
+        assert!(described.contains(&"--redb-layout") && help.contains("redb-flags"), "{help}");
+        for name in ["schema", "codec", "logs-table", "conf-table", "group-pattern", "file-pattern"]
+        {
+            let flag = format!("--redb-{name}");
+            assert!(help.contains(&flag) && !described.contains(&flag.as_str()), "{flag}: {help}");
+            assert!(explanation.contains(&format!("- {flag} ")), "{flag}: {explanation}");
+        }
+    }
+}

@@ -1,7 +1,9 @@
 //! Checks the texts of `raftlog explain`, and that it recommends the commands that `verify` prints.
 
 use crate::docs::examples::run;
+use crate::docs::readme::page;
 use crate::support::archives;
+use crate::support::case::Case;
 
 /// The exit code and the output of `raftlog explain ARGUMENTS`.
 fn explain(arguments: &str) -> (i32, String) {
@@ -109,4 +111,144 @@ fn an_unknown_word_gets_the_closest_topics_instead_of_the_whole_list() {
     assert_eq!(explain("lockd"), (10, format!("{error}{hint}")));
     let error = "error: there is no explanation for \"xyzzy\"\n";
     assert_eq!(explain("xyzzy"), (10, format!("{error}{hint}")));
+}
+
+/// The names of the concepts in the list of topics.
+fn concepts() -> Vec<String> {
+    let (_, list) = explain("");
+    let (_, concepts) = list.split_once("\nconcepts ").expect("concepts");
+    concepts.lines().skip(1).flat_map(str::split_whitespace).map(str::to_owned).collect()
+}
+
+#[test]
+fn the_main_topics_say_what_to_do_without_the_manual() {
+    for (topic, facts) in [
+        ("placeholder", &["DB corrupted", "Leave the placeholder in place"][..]),
+        ("layout", &["--layout > raft.layout", "--redb-layout raft.layout", "[[record]]"]),
+        ("layout-syntax", &["none 0", "purged_term", "u64le"]),
+        ("rollback", &["--to redb --in-place", "raftlog revert DIR", "export_to"]),
+        ("rollback-refused", &["--redb-key purged=KEY", "--other-tables-from"]),
+        ("term", &["election period"]),
+        ("durability", &["level 0 (mid)", "vote twice", "--durability 1"]),
+    ] {
+        let text = explanation(topic);
+        for fact in facts {
+            assert!(text.contains(fact), "{topic} lacks {fact}: {text}");
+        }
+    }
+}
+
+#[test]
+fn the_commands_for_a_rollback_and_for_a_safe_level_run() {
+    let case = Case::empty();
+    let log = crate::support::fixtures().join("rust-app/raft.redb");
+    case.run(0, &format!("mkdir DIR && cp '{}' DIR", log.display()));
+    case.out("migrate DIR --in-place --durability -1");
+    for (topic, count) in [("durability", 1), ("rollback", 2)] {
+        let (_, text) = explain(topic);
+        let lines =
+            text.lines().filter_map(|line| line.strip_prefix("        raftlog migrate DIR"));
+        let flags = Vec::from_iter(lines);
+        assert_eq!(flags.len(), count, "{text}");
+        for flags in flags {
+            case.out(&format!("migrate DIR{flags}"));
+        }
+    }
+    case.out(&format!("diff DIR/raft.redb {}", log.display()));
+}
+
+#[test]
+fn a_term_is_found_as_a_message_spells_it() {
+    for (words, title) in [
+        ("purge mark", "purge mark"),
+        ("'Purge Marks'", "purge mark"),
+        ("compacted", "purge mark"),
+        ("hard state", "HardState"),
+        ("state machines", "state machine"),
+        ("other tables", "other tables"),
+        ("retired files", "old files"),
+        ("groups", "group"),
+        ("entries", "entry"),
+        ("voters", "members"),
+        ("ConfState", "members"),
+        ("layout file", "layout"),
+        ("placeholders", "placeholder"),
+        ("roll back", "rollback"),
+        ("export_to", "adapter"),
+        ("docs/redb.md", "redb"),
+        ("level -1", "level -1 (low)"),
+    ] {
+        let (code, text) = explain(words);
+        assert_eq!((code, text.lines().next()), (0, Some(title)), "{words}: {text}");
+    }
+}
+
+#[test]
+fn a_loss_follows_the_term_that_it_is_named_after() {
+    let text = explanation("other-tables");
+    assert!(text.starts_with("other tables Other tables are"), "{text}");
+    assert!(text.contains("other-tables data that migrate may lose"), "{text}");
+}
+
+#[test]
+fn several_topics_are_explained_one_after_the_other() {
+    assert_eq!(
+        explanation("R114 R117"),
+        format!("{} {}", explanation("R114"), explanation("R117"))
+    );
+    assert_eq!(explain("R114 xyzzy").0, 10);
+}
+
+#[test]
+fn every_term_of_the_glossary_is_a_topic() {
+    let contents = page("docs/README.md");
+    let (_, glossary) =
+        contents.split_once("\n| term | meaning |\n|---|---|\n").expect("a glossary");
+    let terms = Vec::from_iter(glossary.lines().filter_map(|row| row.split('|').nth(1)));
+    assert!(terms.len() > 10, "{glossary}");
+    for term in terms {
+        explanation(term);
+    }
+}
+
+/// This also fails if a heading of the manual is renamed, but not in `explain/catalogue.rs`.
+#[test]
+fn every_concept_is_plain_text_without_an_empty_section_or_a_dead_reference() {
+    let concepts = concepts();
+    assert!(concepts.len() > 40, "{concepts:?}");
+    for concept in &concepts {
+        let (code, text) = explain(concept);
+        assert_eq!(code, 0, "{text}");
+        for mark in ["](", "**", "```", "|---", "<!--", "\n#", "\n\n\n"] {
+            assert!(!text.contains(mark), "{concept} has {mark:?}: {text}");
+        }
+        let lines = Vec::from_iter(text.lines().filter(|line| !line.is_empty()));
+        for (position, line) in lines.iter().enumerate() {
+            let is_heading = !line.starts_with(' ');
+            let has_text = lines.get(position + 1).is_some_and(|next| next.starts_with(' '));
+            assert!(!is_heading || has_text, "{concept}: nothing follows {line:?}");
+            if let Some(related) = line.strip_prefix("        raftlog explain ") {
+                let is_known =
+                    concepts.iter().any(|name| name == related) || explain(related).0 == 0;
+                assert!(is_known, "{concept} refers to {related}");
+            }
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn verify_offers_to_explain_only_the_codes_that_it_has_printed() {
+    let case = Case::at("etcd/etcd34-kill9-torn");
+    case.out("backup etcd34-kill9-torn torn.tar.zst");
+    let offered = |arguments: &str| {
+        let (out, err) = case.raftlog(3, arguments);
+        let printed = out + &err;
+        let codes = printed.lines().filter_map(|line| line.split_once("raftlog explain "));
+        Vec::from_iter(codes.map(|(_, code)| code.to_owned()))
+    };
+    // The note R117 appears only with -v.
+    assert_eq!(offered("verify torn.tar.zst"), ["R114"]);
+    assert_eq!(offered("verify torn.tar.zst torn.tar.zst"), ["R114", "R114"]);
+    assert_eq!(offered("verify torn.tar.zst -v"), ["R114", "R117"]);
 }

@@ -297,7 +297,7 @@ fn shell_words(line: &str) -> Vec<String> {
 fn every_command_in_the_pages_and_in_help_parses() {
     let mut pages = pages();
     let examples = "src/commands/examples.txt";
-    pages.push((examples.into(), page(examples)));
+    pages.push((examples.into(), page(examples).replace("\\\n", "")));
     let mut commands = 0;
     for (path, text) in pages {
         let mut in_code_block = path.ends_with("examples.txt");

@@ -243,7 +243,7 @@ impl<'l> Listing<'l> {
         if !self.has_steps_at_end() && !is_one_line {
             let mut own = Next(plan.clone());
             own.explain(findings);
-            let steps = step::shown(&own.0, !findings.is_sound(), paint);
+            let steps = step::shown(&own.below(&text), !findings.is_sound(), paint);
             text += &step::block("  next:", &steps, paint);
         }
 

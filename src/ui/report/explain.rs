@@ -1,8 +1,16 @@
 //! The explanations that `raftlog explain` prints for finding codes, exit codes, migration losses,
-//! simulation checks and concepts. The texts are in `docs/codes.md`.
+//! simulation checks and concepts. The texts of the codes are in `docs/codes.md`, and `catalogue.rs`
+//! says where those of the concepts are.
+
+mod catalogue;
+mod concept;
+mod markdown;
+mod pages;
 
 use crate::model::{Code, Order, Rule};
 use crate::simulate::Check;
+use crate::ui::report::explain::catalogue::CONCEPTS;
+use crate::ui::report::explain::concept::{Concept, letters};
 use crate::ui::report::table::labelled;
 use crate::ui::report::words::wrap;
 use crate::ui::report::{Exit, Paint};
@@ -11,73 +19,13 @@ pub(crate) use crate::migrate::LossName;
 
 /// The source of the texts. Each topic has a heading and three bullets: cause, risk and remedy.
 /// The cause and the remedy may end in a nested list. A remedy may link to shared remedies.
-const PAGE: &str = include_str!("../../../docs/codes.md");
+const PAGE: &str = pages::CODES.text;
 
 /// The chapter of [`PAGE`] whose paragraphs are printed after each remedy that links to them.
 const SHARED_REMEDIES: &str = "Shared remedies";
 
-/// The chapter of [`PAGE`] that has a paragraph for each [`Concept`].
-const CONCEPTS_CHAPTER: &str = "Concepts";
-
 /// The width of the list of topics.
 const LIST_COLUMNS: usize = 80;
-
-/// A word of raftlog's output that is not a code. The released enum [`Topic`] cannot grow.
-struct Concept {
-    /// Its name in the list of topics, in suggestions and in completions.
-    name: &'static str,
-    /// Its heading in [`PAGE`].
-    heading: &'static str,
-    /// Its other names.
-    aliases: &'static [&'static str],
-}
-
-/// `level-1` names two levels: it looks like `level-0`, but `simulate --keep` writes it for level -1.
-const CONCEPTS: &[Concept] = &[
-    Concept { name: "durability", heading: "durability", aliases: &["level", "levels"] },
-    Concept {
-        name: "high",
-        heading: "level 1 (high)",
-        aliases: &["1", "level1", "level 1", "level-1", "level_1"],
-    },
-    Concept {
-        name: "mid",
-        heading: "level 0 (mid)",
-        aliases: &["0", "level0", "level 0", "level-0", "level_0"],
-    },
-    Concept {
-        name: "low",
-        heading: "level -1 (low)",
-        aliases: &["-1", "level-1", "level -1", "level--1", "level_-1"],
-    },
-    Concept { name: "strategy", heading: "strategy", aliases: &["strategies"] },
-    Concept { name: "disk-first", heading: "disk-first", aliases: &["DiskFirst", "disk_first"] },
-    Concept { name: "mem-first", heading: "mem-first", aliases: &["MemFirst", "mem_first"] },
-    Concept { name: "fastlog", heading: "fastlog", aliases: &[] },
-    Concept { name: "HardState", heading: "HardState", aliases: &["hard-state", "hard_state"] },
-];
-
-impl Concept {
-    /// Whether `word` is one of its names, in any case.
-    fn is_named(&self, word: &str) -> bool {
-        let is_alias = self.aliases.iter().any(|alias| alias.eq_ignore_ascii_case(word));
-        is_alias || self.name.eq_ignore_ascii_case(word)
-    }
-
-    fn text(&self, paint: Paint) -> String {
-        let mut text = format!("{}\n", paint.strong(self.heading));
-        let width = text_width(paint, "  ");
-        for (heading, body) in sections_of(CONCEPTS_CHAPTER) {
-            if heading != self.heading {
-                continue;
-            }
-            for line in wrap(&without_links(body), Some(width)) {
-                text.push_str(&format!("  {line}\n"));
-            }
-        }
-        text
-    }
-}
 
 /// Cause, risk and remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -169,13 +117,18 @@ pub(crate) fn texts(word: &str, paint: Paint) -> Vec<String> {
     if let Some(rule) = Rule::ALL.iter().find(|rule| rule.to_string().eq_ignore_ascii_case(word)) {
         return vec![rule_text(*rule, paint)];
     }
-    let mut found = Vec::new();
-    for topic in Topic::named(word) {
-        found.push(topic.text(paint));
+    let mut codes = Topic::named(word);
+    codes.retain(|topic| !matches!(topic, Topic::Loss(_)));
+    let mut concepts = Concept::named(word);
+    if codes.is_empty() && concepts.is_empty() {
+        concepts = Concept::spelled_like(word);
     }
-    for concept in CONCEPTS {
-        if concept.is_named(word) {
-            found.push(concept.text(paint));
+    let mut found = Vec::from_iter(codes.into_iter().map(|code| code.text(paint)));
+    found.extend(concepts.into_iter().map(|concept| concept.text(text_width(paint, ""), paint)));
+    // Some losses are named after a concept, whose definition should come first.
+    for loss in LossName::ALL {
+        if letters(loss.as_str()) == letters(word) {
+            found.push(Topic::Loss(*loss).text(paint));
         }
     }
     found
@@ -267,9 +220,9 @@ fn sections_of(title: &str) -> Vec<(&'static str, &'static str)> {
     sections
 }
 
-/// The end of a Markdown link to `heading`, which may have only letters, spaces and hyphens.
+/// The end of a Markdown link to `heading`.
 fn link_to(heading: &str) -> String {
-    format!("](#{})", heading.to_lowercase().replace(' ', "-"))
+    format!("](#{})", pages::anchor(heading))
 }
 
 /// `remedy`, followed by the shared remedies that it links to, in the order of its links.
@@ -288,22 +241,15 @@ fn with_shared_remedies(remedy: &str) -> String {
     text
 }
 
-/// Turns each Markdown link into its text, followed by the page of the manual.
-fn without_links(mut markdown: &str) -> String {
-    let mut text = String::new();
-    while let Some((head, tail)) = markdown.split_once("](")
-        && let Some((before, words)) = head.rsplit_once('[')
-        && let Some((target, after)) = tail.split_once(')')
-    {
-        text.push_str(before);
-        text.push_str(words);
-        let page = target.split('#').next().unwrap_or_default();
-        if !page.is_empty() {
-            text.push_str(&format!(" (see docs/{page})"));
+/// Turns each Markdown link into its text, followed by the topic or else the page that it leads to.
+fn without_links(words: &str) -> String {
+    markdown::replace_links(words, |target| {
+        if let Some(concept) = Concept::behind_link(target) {
+            return Some(format!("`raftlog explain {}`", concept.name));
         }
-        markdown = after;
-    }
-    text + markdown
+        let page = target.split('#').next().unwrap_or_default();
+        if page.is_empty() { None } else { Some(format!("docs/{page}")) }
+    })
 }
 
 /// Wraps a paragraph and the nested list after it. The lines of a list item are indented.
@@ -416,20 +362,9 @@ mod tests {
     }
 
     #[test]
-    fn the_page_lists_exactly_the_concepts_each_with_one_paragraph() {
-        let sections = sections_of(CONCEPTS_CHAPTER);
-        let headings: Vec<&str> = sections.iter().map(|(heading, _)| *heading).collect();
-        let expected: Vec<&str> = CONCEPTS.iter().map(|concept| concept.heading).collect();
-        assert_eq!(headings, expected);
-        for (heading, body) in sections {
-            assert!(body.ends_with('.') && !body.contains('\n'), "{heading}: {body}");
-        }
-    }
-
-    #[test]
     fn the_closest_names_resemble_or_contain_the_word() {
         assert_eq!(closest("lockd"), ["locked"]);
-        assert_eq!(closest("Snapshot"), ["snapshot-marker"]);
+        assert_eq!(closest("Marker"), ["snapshot-marker"]);
         assert_eq!(closest("140"), ["R140"]);
         assert_eq!(closest("R999"), ["R109", "R119", "R129"]);
         assert!(closest("xyzzy").is_empty());
@@ -447,7 +382,7 @@ mod tests {
     fn a_link_is_printed_as_its_text_and_its_page() {
         let text = without_links("Let it [rejoin](repair.md#rejoin), as for [R102](#r102).");
         assert_eq!(text, "Let it rejoin (see docs/repair.md), as for R102.");
-        assert!(texts("R113", Paint::PLAIN).concat().contains("docs/rejoin.md)"));
+        assert!(texts("R113", Paint::PLAIN).concat().contains("explain rejoin`)"));
     }
 
     #[test]

@@ -194,12 +194,21 @@ pub(super) fn counts_of(errors: u64, warnings: u64, infos: u64) -> Option<String
 
 /// The commands that explain the three most severe codes.
 pub fn explain_commands(findings: &Findings) -> Vec<String> {
+    codes_to_explain(findings).into_iter().map(explain_command).collect()
+}
+
+pub(crate) fn explain_command(code: Rule) -> String {
+    format!("raftlog explain {code}")
+}
+
+/// The three most severe codes.
+pub(crate) fn codes_to_explain(findings: &Findings) -> Vec<Rule> {
     let mut codes: Vec<(Severity, Rule)> =
         findings.iter().map(|fault| (fault.severity, fault.code)).collect();
     codes.order_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
     let mut seen = BTreeSet::new();
     codes.retain(|(_, code)| seen.insert(*code));
-    codes.into_iter().take(3).map(|(_, code)| format!("raftlog explain {code}")).collect()
+    codes.into_iter().take(3).map(|(_, code)| code).collect()
 }
 
 #[cfg(test)]

@@ -22,9 +22,9 @@ fn section_of(command: &str) -> String {
     rest.split_once("\nUsage: ").expect("the usage").0.to_owned()
 }
 
-/// A command line is indented by two spaces, and continues on the next line after `&&`.
+/// A command line is indented by two spaces, and continues on the next line after `&&` or a backslash.
 fn examples_of(command: &str) -> Vec<String> {
-    let section = section_of(command).replace("&&\n  ", "&& ");
+    let section = section_of(command).replace("&&\n  ", "&& ").replace("\\\n    ", "");
     let lines = section.lines().filter_map(|line| line.strip_prefix("  "));
     let examples = lines.filter(|line| !line.starts_with(' ') && line.contains("raftlog "));
     examples.map(str::to_owned).collect()
@@ -59,6 +59,14 @@ fn every_example_of_a_slow_command_runs() {
     }
 }
 
+/// A case names a crash by its position in the workload, so a change to the simulator can outdate it.
+#[test]
+fn the_example_of_a_replay_runs() {
+    let mut examples = examples_of("simulate");
+    examples.retain(|example| example.contains("--replay"));
+    run_examples("simulate", examples);
+}
+
 #[test]
 fn each_manual_page_has_the_examples_of_the_help() {
     let pages = pages();
@@ -68,7 +76,8 @@ fn each_manual_page_has_the_examples_of_the_help() {
         let section = plain_section(page, "EXAMPLES").replace("*(Aq", "'");
         let text = section.lines().skip(1).filter(|line| ![".nf", ".fi"].contains(line));
         let in_page = Vec::from_iter(text.flat_map(str::split_whitespace));
-        let help = section_of(&command);
+        // `plain_section` removes all backslashes.
+        let help = section_of(&command).replace('\\', "");
         assert_eq!(in_page, Vec::from_iter(help.split_whitespace()), "{name}");
     }
 }

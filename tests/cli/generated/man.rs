@@ -60,40 +60,60 @@ pub fn pages() -> BTreeMap<String, String> {
 }
 
 fn page(command: Command, see_also: &[String]) -> String {
-    // A page has room for what `-h` and `--help` leave out.
+    // A page has room for what `-h` leaves out, and for all values of a flag.
     let command = command.mut_args(|argument| {
         let are_only_suggested = argument.get_value_hint() == clap::ValueHint::Other;
-        argument.hide_short_help(false).hide_possible_values(are_only_suggested)
+        let is_hidden = argument.is_hide_set() || argument.is_hide_long_help_set();
+        argument.hide_short_help(false).hide_possible_values(are_only_suggested).hide(is_hidden)
     });
     let man = Man::new(command.clone()).date("2026-11-21").manual("raftlog").source("raftlog");
-    let section = |render: fn(&Man, &mut dyn io::Write) -> io::Result<()>| {
-        let mut roff = Vec::new();
-        render(&man, &mut roff).expect("a section");
-        let text = String::from_utf8(roff).expect("UTF-8");
-        text.strip_prefix(&Roff::new().render()).expect("the preamble").to_owned()
-    };
+    let section = |render: Render| rendered(&man, render);
     let mut text = Roff::new().render() + &section(Man::render_title);
     // A flag that is hyphenated at the end of a line cannot be copied.
     text += ".nh\n.ad l\n";
     text += &section(Man::render_name_section);
     text += &synopsis(&command);
     text += &section(Man::render_description_section);
-    text += &section(Man::render_options_section);
+    text += &without_preamble(&examples(&command));
     if command.has_subcommands() {
         text += &section(Man::render_subcommands_section);
     }
+    text += &section(Man::render_options_section);
+    if let Some(inspect) = command.find_subcommand("inspect") {
+        text += &shared_redb_flags(inspect);
+    }
     text += &without_preamble(&exit_status());
-    text += &without_preamble(&examples(&command));
     text += &without_preamble(&references(see_also));
     text += &section(Man::render_version_section);
     trim_lines(text.as_bytes())
+}
+
+type Render = fn(&Man, &mut dyn io::Write) -> io::Result<()>;
+
+fn rendered(man: &Man, render: Render) -> String {
+    let mut roff = Vec::new();
+    render(man, &mut roff).expect("a section");
+    let text = String::from_utf8(roff).expect("UTF-8");
+    text.strip_prefix(&Roff::new().render()).expect("the preamble").to_owned()
+}
+
+/// The flags that the pages of the commands only name. The page of the program describes them.
+fn shared_redb_flags(command: &Command) -> String {
+    let shown = |flag: &Arg| {
+        let flag = flag.clone().hide_long_help(false).hide_short_help(false);
+        let flag = flag.hide_possible_values(false);
+        flag.help_heading("Options of every command that reads a redb log")
+    };
+    let flags = command.get_arguments().filter(|flag| flag.is_hide_long_help_set()).map(shown);
+    let holder = Command::new("raftlog").disable_help_flag(true).args(flags);
+    rendered(&Man::new(holder), Man::render_options_section)
 }
 
 fn without_preamble(roff: &Roff) -> String {
     roff.render().strip_prefix(&Roff::new().render()).expect("the preamble").to_owned()
 }
 
-/// The required flags, the arguments, and then the other flags. clap_mangen omits the values of flags.
+/// The required flags, the arguments, and then the everyday flags. clap_mangen omits the values of flags.
 fn synopsis(command: &Command) -> String {
     let shown = || command.get_arguments().filter(|argument| !argument.is_hide_set());
     let flags = || shown().filter(|argument| !argument.is_positional());
@@ -107,11 +127,15 @@ fn synopsis(command: &Command) -> String {
         in_groups.extend(members);
     }
     let arguments = shown().filter(|argument| argument.is_positional());
-    let others = arguments.chain(flags().filter(|flag| !flag.is_required_set()));
+    let is_everyday = |flag: &&Arg| !flag.is_required_set() && flag.get_help_heading().is_none();
+    let mut everyday = Vec::from_iter(flags().filter(is_everyday));
+    everyday.sort_by_key(|flag| flag.get_display_order());
+    let others = arguments.chain(everyday);
     for argument in others.filter(|argument| !in_groups.contains(argument)) {
         let usage = usage(argument);
         words.push(if argument.is_required_set() { usage } else { format!("[{usage}]") });
     }
+    words.push("[\\fIOPTION\\fR]...".to_owned());
     if command.has_subcommands() {
         words.push("\\fICOMMAND\\fR".to_owned());
     }

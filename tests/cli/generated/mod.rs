@@ -135,11 +135,11 @@ fn pages_have_all_sections_and_nothing_after_the_last() {
     for (name, text) in pages() {
         let sections: Vec<&str> =
             text.lines().filter_map(|line| line.strip_prefix(".SH ")).collect();
-        let last_ones = ["\"EXIT STATUS\"", "EXAMPLES", "\"SEE ALSO\"", "VERSION"];
-        for section in ["NAME", "SYNOPSIS", "DESCRIPTION", "OPTIONS"].into_iter().chain(last_ones) {
-            assert!(sections.contains(&section), "{name}: {sections:?}");
-        }
-        assert_eq!(sections.last(), Some(&"VERSION"), "{name}: {sections:?}");
+        let first_ones = ["NAME", "SYNOPSIS", "DESCRIPTION", "EXAMPLES"];
+        let last_ones = ["\"EXIT STATUS\"", "\"SEE ALSO\"", "VERSION"];
+        assert!(sections.starts_with(&first_ones), "{name}: {sections:?}");
+        assert!(sections.contains(&"OPTIONS"), "{name}: {sections:?}");
+        assert!(sections.ends_with(&last_ones), "{name}: {sections:?}");
         let lines: Vec<&str> = text.lines().collect();
         for pair in lines.windows(2) {
             let lacks_text = pair[0].starts_with("\\fB\\-") && pair[1].is_empty();
@@ -163,6 +163,7 @@ fn plain_section(page: &str, title: &str) -> String {
 fn pages_show_the_values_of_flags_the_exit_codes_and_pages_that_exist() {
     let (pages, mut program) = (pages(), raftlog::cli::command());
     program.build();
+    let shared_options = plain_section(&pages["raftlog.1"], "OPTIONS");
     let synopsis = plain_section(&pages["raftlog-migrate.1"], "SYNOPSIS");
     assert!(synopsis.contains("\n[--to FORMAT]\n"), "{synopsis}");
     for command in program.get_subcommands() {
@@ -174,7 +175,14 @@ fn pages_show_the_values_of_flags_the_exit_codes_and_pages_that_exist() {
                 (flag.get_long().expect("a name"), &flag.get_value_names().expect("a value")[0]);
             let is_flag =
                 |line: &str| line.contains(&format!("--{long}")) && line.contains(value.as_str());
-            assert!(synopsis.lines().any(is_flag), "--{long}: {synopsis}");
+            let is_everyday = flag.get_help_heading().is_none();
+            assert!(!is_everyday || synopsis.lines().any(is_flag), "--{long}: {synopsis}");
+            let options = if flag.is_hide_long_help_set() {
+                assert!(options.contains(&format!("--{long}")), "--{long}: {options}");
+                &shared_options
+            } else {
+                &options
+            };
             assert!(options.lines().any(is_flag), "--{long}: {options}");
             assert!(
                 bash::choices_of(flag).iter().all(|it| options.contains(it)),
