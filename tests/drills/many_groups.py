@@ -14,6 +14,7 @@ NODES = (1, 2, 3, 4, 5)
 STYLES = ("tuple", "tables", "bytes", "meta")
 STYLES_WITH_TABLES_FOR_EACH_GROUP = ("tables", "meta")
 CONVERSIONS = ("migrate", "import_redb", "import_groups_from")
+LAYOUT = "raft.layout"
 WARNING = 3
 REFUSED = 12
 
@@ -36,6 +37,7 @@ class Ranges(Cluster):
         self.draw = draw
         self.on_fastlog: set[int] = set()
         self.lost_writes: set[int] = set()
+        self.never_on_redb: set[int] = set()
 
     def call(self, command: str, codes: tuple[int, ...] = (0,), **more: object) -> str:
         fast = ",".join(map(str, sorted(self.on_fastlog)))
@@ -120,6 +122,7 @@ def lose_nodes(cluster: Ranges, count: int) -> bool:
     surviving_writes = {write for node in survivors for replica in replicas[node] for write in replica["writes"]}
     for node in lost:
         cluster.empty(node)
+        cluster.never_on_redb.add(node)
 
     cluster.raftlog(f"compare {directories(survivors)}", (0, WARNING))
     report = cluster.raftlog(f"recover {directories(survivors)}", (0, WARNING, REFUSED))
@@ -147,17 +150,23 @@ def roll_back(cluster: Ranges, node: int) -> str:
     is_promised = bool(forecast) and forecast["route"] == "migrate" and not forecast["reasons"]
     command = f"migrate n{node} --to redb --in-place --other-tables-from n{node}/state.redb"
     report = cluster.raftlog(command, (0, WARNING, REFUSED))
+    rollback = "migrate"
     if report["error"]:
         if is_promised:
             raise Failed(f"inspect has promised the rollback of node {node}")
-        has_own_tables = cluster.settings["style"] in STYLES_WITH_TABLES_FOR_EACH_GROUP
-        if has_own_tables and cluster.settings["how"] == "redb":
+        if cluster.settings["style"] not in STYLES_WITH_TABLES_FOR_EACH_GROUP:
+            cluster.call("export", node=node)
+            rollback = "export_groups_to"
+        elif node in cluster.never_on_redb and cluster.settings["how"] == "from":
+            # Neither the application nor a file of this node has ever named the tables.
+            cluster.raftlog(f"{command} --redb-layout {LAYOUT}", (0, WARNING))
+            rollback = "migrate and the layout of another node"
+        else:
             raise Failed(f"the rollback of node {node} is refused, although each group has its tables")
-        cluster.call("export", node=node)
     cluster.on_fastlog.remove(node)
     if cluster.replicas(node) != before:
         raise Failed(f"the rollback has changed node {node}")
-    return "export_groups_to" if report["error"] else "migrate"
+    return rollback
 
 
 def trial(root: Path, seed: int) -> list[str]:
@@ -176,6 +185,7 @@ def trial(root: Path, seed: int) -> list[str]:
     with Ranges(root, draw, **settings) as cluster:
         cluster.work(5, groups=12)
         check_healthy(cluster)
+        (root / LAYOUT).write_text(cluster.run(["raftlog", "inspect", "n1", "--layout"], (0, WARNING)))
         for node in NODES:
             convert(cluster, node, conversion)
         cluster.work(10)

@@ -60,8 +60,9 @@ pub fn copy(
     let target = session
         .log_target(destination.log, request.to, job.replaces_partial)
         .map_err(|failure| installing::for_taken_path(failure, original, destination.log))?;
-    let options =
-        request.options_for(opened.into()).map_err(|error| copying.failure_of_options(error))?;
+    let options = request
+        .options_in_node(session.fs.as_ref(), opened.into())
+        .map_err(|error| copying.failure_of_options(error))?;
     let second_file = other_tables::chosen(session, job, destination.other_tables)?;
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
     let migrated =

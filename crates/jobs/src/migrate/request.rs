@@ -307,6 +307,16 @@ impl Request {
         resolve_options(self, opened, &rollback)
     }
 
+    /// Like [`Request::options_for`], but a rollback may also take its tables from the node's other files.
+    ///
+    /// # Errors
+    /// As [`Request::options_for`].
+    #[doc(hidden)]
+    pub fn options_in_node(&self, fs: &dyn Fs, opened: Input<'_>) -> Result<Options, StoreError> {
+        let rollback = rollback::instructions_in_node(fs, self, opened)?;
+        resolve_options(self, opened, &rollback)
+    }
+
     /// The options that the request states itself, with no choice made from a source.
     pub(super) fn as_given(&self, sink: SinkOptions) -> Options {
         Options {

@@ -44,7 +44,7 @@ pub(super) fn resolve<'p>(
         Some(file) => Some(file.open(fs, targets.clock, observer)?),
         None => None,
     };
-    let mut rollback = rollback::instructions(request, source)?;
+    let mut rollback = rollback::instructions_in_node(fs, request, opened)?;
     rollback.file = second_file.as_ref().and_then(SecondFile::state_file);
     let options = resolve_options(request, opened, &rollback)?;
     let server = server_of(opened);

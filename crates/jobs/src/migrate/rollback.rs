@@ -10,6 +10,7 @@
 //! `state_machine.rs` checks that the state machine fits the log.
 
 mod forecast;
+mod imported;
 mod node;
 
 use crate::migrate::{LossName, Options, Request, Source, layout_file};
@@ -17,7 +18,7 @@ use crate::model::{Finding, GroupId, Rule, Severity};
 use crate::node::describe_groups;
 use crate::store::embedded::{Forecast, Instructions, USE_IMPORT_FROM, WayBack, stores_no_marks};
 use crate::store::redb::described::LogLayout;
-use crate::store::{Format, StoreError};
+use crate::store::{Format, Input, StoreError};
 use crate::vfs::Fs;
 
 pub(crate) use forecast::is_refused_by_adapter;
@@ -69,6 +70,21 @@ pub(super) fn instructions(
         accepts_documented_keys: schema.is_some(),
         ..Instructions::default()
     })
+}
+
+/// Like [`instructions`]. If they name no tables, the layout of the node's imported store may be used.
+pub(super) fn instructions_in_node(
+    fs: &dyn Fs,
+    request: &Request,
+    opened: Input<'_>,
+) -> Result<Instructions, StoreError> {
+    let source = Source::of(opened);
+    let mut instructions = instructions(request, source)?;
+    let names_tables = instructions.layout.is_some() || instructions.accepts_documented_keys;
+    if is_rollback(source, request.to) && !names_tables {
+        instructions.layout = imported::layout(fs, request, opened);
+    }
+    Ok(instructions)
 }
 
 /// A layout can describe the target only in a rollback, and only if no `schema` describes it too.

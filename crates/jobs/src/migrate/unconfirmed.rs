@@ -82,6 +82,12 @@ pub(super) fn unconfirmed(
                     way_out: "let the application write its own store, with `export_to`".to_owned(),
                 });
             }
+            // A layout gives the HardState of raft-rs a second role, for its commit index.
+            if GroupLayout::of(&old).is_some_and(|layout| layout.codec().is_of_raft_rs()) {
+                let shown = BTreeSet::from_iter(examples.iter().map(Unconfirmed::at));
+                let is_shown = |place: &&RedbPlace| shown.contains(&Unconfirmed::at(place));
+                seen.extend(places.iter().filter(is_shown).map(with_role));
+            }
         }
         written.extend(places.iter().map(with_role));
         seen.extend(examples.iter().map(with_role));
@@ -92,7 +98,7 @@ pub(super) fn unconfirmed(
 }
 
 /// Compares the last row of the `imported` store with the encoding of the FastLog.
-fn other_encoding(
+pub(super) fn other_encoding(
     source: Source<'_>,
     imported: &RedbStore,
     group: &GroupId,
@@ -121,7 +127,7 @@ fn other_encoding(
 }
 
 /// The redb file that the application's own code has imported, if raftlog can read it.
-fn imported_store(fs: &dyn Fs, node: &AppFiles) -> Option<RedbStore> {
+pub(super) fn imported_store(fs: &dyn Fs, node: &AppFiles) -> Option<RedbStore> {
     let path = node.state.as_ref().and_then(|state| state.path.clone()).or(node.base.clone())?;
     // A store may be a directory with its redb file in it.
     let mut files = fs.list(&path).unwrap_or_else(|_| vec![path]);

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::migrate::resolve::resolve_options;
-use crate::migrate::{Request, Source, rollback};
+use crate::migrate::{Request, rollback};
 use crate::model::{Finding, GroupId, IndexRange, LogIndex, LogState, Rule, Severity, Term};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{
@@ -61,7 +61,7 @@ pub fn rollback_gaps(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>>
 fn gaps_of_fastlog(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
     let store = opened.store;
     let request = Request::to(Format::Redb);
-    let mut instructions = match rollback::instructions(&request, Source::of(opened)) {
+    let mut instructions = match rollback::instructions_in_node(fs, &request, opened) {
         Ok(instructions) => instructions,
         Err(error) => return Some(vec![gap_of(error, RollbackRoute::Layout)?]),
     };
