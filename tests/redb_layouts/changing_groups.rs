@@ -125,6 +125,108 @@ fn the_tables_and_the_form_of_the_mark_outlast_all_imported_groups() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_tables_outlast_starts_without_any_group() {
+    for (grouping, is_imported) in GROUPINGS.into_iter().zip([false, true, false]) {
+        let store = store(grouping, MarkEncoding::TruncatedState);
+        let case = node(&store, &[aged(1), aged(2)]);
+        if !is_imported {
+            case.raftlog(0, CONVERT);
+        }
+        let open = || builder(&case).import_redb(case.path("n/raft.redb")).open_groups().unwrap();
+        let groups = open();
+        groups.remove("1").and_then(|()| groups.remove("2")).unwrap();
+        groups.close().unwrap();
+        open().close().unwrap();
+        let groups = open();
+        split_off(&groups, 3);
+        groups.remove("3").and_then(|()| groups.close()).unwrap();
+
+        let groups = open();
+        let history = split_off(&groups, 4);
+        groups.close().unwrap();
+        assert_rolls_back(&case, 0, &store, &[history]);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn an_incomplete_file_with_the_tables_is_not_believed_and_stops_no_start() {
+    let case = converted(&store(Grouping::Tuples, MarkEncoding::Metadata));
+    let groups = builder(&case).open_groups().unwrap();
+    groups.remove("1").and_then(|()| groups.remove("2")).unwrap();
+    groups.close().unwrap();
+    case.edit(&format!("{FASTLOG}/redb-tables"), |bytes| bytes.truncate(bytes.len() / 2));
+    split_off(&builder(&case).open_groups().unwrap(), 3);
+    assert_needs_layout(&case);
+}
+
+/// Imports through the application's own code, which reads these `histories` in the node's file.
+fn import_from_store(case: &Case, histories: &[History]) -> Groups<LogStore> {
+    let log_of = |history: &History| {
+        let store = OwnStore(Rc::new(RefCell::new(history.in_memory())));
+        (history.group.unwrap().to_string(), store)
+    };
+    let open = |_| Ok::<_, String>(histories.iter().map(log_of).collect());
+    builder(case).import_groups_from(case.path("n/raft.redb"), open).unwrap()
+}
+
+#[track_caller]
+fn assert_needs_layout(case: &Case) {
+    assert_eq!(case.report(0, "inspect n")["result"]["rollback"]["route"], "export-to");
+    case.says(ROLL_BACK, 12, &["--redb-layout"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn groups_that_the_application_has_imported_return_to_the_tables_of_its_store() {
+    for grouping in GROUPINGS {
+        let store = store(grouping, MarkEncoding::Metadata);
+        let imported = [1, 2, 3, 4].map(aged);
+        let case = node(&store, &imported);
+        let groups = import_from_store(&case, &imported);
+        groups.remove("2").and_then(|()| groups.remove("3")).unwrap();
+        let histories = [
+            install(&groups.open("1").unwrap(), 1, 90, b""),
+            split_off(&groups, 2),
+            aged(4),
+            split_off(&groups, 10),
+        ];
+        groups.close().unwrap();
+        assert_rolls_back(&case, 0, &store, &histories);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_tables_of_an_imported_store_are_not_used_if_the_application_has_read_another_log() {
+    let longer = History::after(Some(2), (40, 6), 9);
+    for read_by_application in [[aged(1), longer], [aged(1), aged(7)]] {
+        let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
+        let case = node(&store, &[aged(1), aged(2)]);
+        import_from_store(&case, &read_by_application).close().unwrap();
+        assert_needs_layout(&case);
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_that_has_joined_on_fastlog_is_rolled_back_with_the_layout_of_another() {
+    let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
+    let case = node(&store, &[aged(1), aged(2)]);
+    case.run(0, "raftlog inspect n --layout > raft.layout && rm n/raft.redb");
+    let groups = import_from_store(&case, &[]);
+    store.files(&[]).contents.write(&case.path("n/state.redb"));
+    let histories = [split_off(&groups, 3)];
+    groups.close().unwrap();
+    assert_needs_layout(&case);
+    case.raftlog(0, &format!("{ROLL_BACK} --redb-layout raft.layout"));
+    let mut found = Contents::read(&case.path("n/raft.redb"), &[]);
+    store.normalise(&histories, &mut found);
+    assert_eq!(found.tables, store.files(&histories).contents.tables);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_split_leaves_no_purge_mark_to_the_state_machine() {
     for grouping in GROUPINGS {
         let case = converted(&store(grouping, MarkEncoding::Metadata));
@@ -364,6 +466,43 @@ fn a_node_on_openraft_is_rolled_back_after_a_creation_and_a_removal() {
     case.raftlog(0, "migrate n --to redb --in-place");
     openraft_tables(&[1, 3]).assert_same_tables(&Contents::read(&case.path("n/raft.redb"), &[]));
     assert_eq!(case.report(0, "discard n")["result"]["removed_groups"], json!(["2"]));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn groups_that_an_application_on_openraft_has_imported_return_to_the_tables_of_its_store() {
+    use raftlog_openraft::Switch as _;
+    type Store = raftlog_openraft::LogStore<Types, raftlog_openraft::Json>;
+    async fn fill(mut store: Store) -> Store {
+        store.save_vote(&Vote::new(3, 1)).await.unwrap();
+        store.blocking_append(Vec::from_iter((0..=20).map(blank))).await.unwrap();
+        store.save_committed(Some(log_id(3, 1, 20))).await.unwrap();
+        store.purge(log_id(3, 1, 4)).await.unwrap();
+        store
+    }
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    let with_machine = |groups: &[u64]| {
+        let mut contents = openraft_tables(groups);
+        contents.create("kv", Type::Str, Type::Bytes);
+        contents.set("kv", &Cell::text("key"), Some(&Cell::Plain(b"value".to_vec())));
+        contents
+    };
+    with_machine(&[1, 2]).write(&case.path("n/raft.redb"));
+    block_on(async {
+        // This log stands for the application's code, and returns what the redb file has.
+        let own = fill(Store::open(case.path("own")).await.unwrap()).await;
+        let logs = Vec::from(["1", "2"].map(|name| (name.to_owned(), own.clone())));
+        let open = |_| async { Ok::<_, String>(logs.clone()) };
+        let builder = Store::builder(case.path(FASTLOG)).other_tables_to(case.path("n/state.redb"));
+        let groups = builder.import_groups_from(case.path("n/raft.redb"), open).await.unwrap();
+        fill(groups.create("3").await.unwrap()).await;
+        groups.remove("2").await.unwrap();
+        groups.close().await.unwrap();
+    });
+    assert_eq!(case.report(0, "inspect n")["result"]["rollback"]["route"], "migrate");
+    case.raftlog(0, ROLL_BACK);
+    with_machine(&[1, 3]).assert_same_tables(&Contents::read(&case.path("n/raft.redb"), &[]));
 }
 
 fn field_case(name: &str) -> Case {

@@ -55,7 +55,7 @@ impl<A: Adapter> Groups<A> {
         groups.iter().filter_map(|(id, _)| id.name().map(str::to_owned)).collect()
     }
 
-    /// Opens a group that exists.
+    /// Opens a group that exists. This costs no sync of its own.
     ///
     /// # Errors
     /// `Groups` if there is none with this name; `OtherCodec`.
@@ -124,7 +124,7 @@ impl<A: Adapter> Groups<A> {
     }
 
     /// Like [`Groups::remove`], but does not wait for the disk, so that many groups can share a sync. The
-    /// name is free at once.
+    /// name is free at once. Only the last group of a log that came from redb first syncs a small file.
     ///
     /// # Errors
     /// `Groups` if there is none with this name; `Log` if the log has failed.

@@ -6,10 +6,9 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::builder::Settings;
 use crate::open_group::Checked;
-use crate::purge_rounds::PurgeRounds;
 use crate::records::Records;
 use crate::resume::{Anchor, ResumeRule, Witness};
-use crate::{Error, Group, Persisting, node_record, open_group};
+use crate::{Error, Group, Persisting, node_record, open_group, tables_file};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog, Refusal, Ticket};
@@ -37,7 +36,6 @@ pub(crate) struct Log {
     pub(crate) settings: Settings,
     pub(crate) witness: Option<Witness>,
     open_groups: Mutex<OpenGroups>,
-    pub(crate) purge_rounds: Arc<PurgeRounds>,
     /// What every group records about the node's files. An export leaves the stored record as it is.
     node_record: OnceLock<NodeRecord>,
     anchor: Option<Anchor>,
@@ -64,7 +62,8 @@ impl Log {
     ) -> Log {
         let witness = Witness::open(&settings, &engine);
         let siblings =
-            Siblings::of(node_record::groups_of(&engine).map(|(id, _, state)| (id, state)));
+            Siblings::of(node_record::groups_of(&engine).map(|(id, _, state)| (id, state)))
+                .or_else(|| tables_file::read(&settings));
         Log {
             engine,
             new_group,
@@ -72,7 +71,6 @@ impl Log {
             settings,
             witness,
             open_groups: Mutex::default(),
-            purge_rounds: Arc::default(),
             node_record: OnceLock::new(),
             anchor,
             detects_copy: AtomicBool::new(false),
@@ -192,8 +190,12 @@ impl Log {
         number: GroupNo,
     ) -> Result<Group, Error> {
         let (group, changes) = self.submit_open(id, number)?;
-        // A kill would otherwise leave a log that is neither closed nor has a restart vote.
-        if let Some(changes) = changes {
+        let Some(changes) = changes else { return Ok(group) };
+        if self.is_shared() {
+            // A wait would cost a sync for each group. If the changes are lost, the next start repeats them.
+            group.keep_opening(changes);
+        } else {
+            // A kill would otherwise leave a log that is neither closed nor has a restart vote.
             changes.wait_for(Ack::Written)?;
         }
         Ok(group)
@@ -237,6 +239,13 @@ impl Log {
         let mut batch = Batch::new();
         batch.remove_group(number);
         let mut open_groups = self.open_groups();
+        // The first test only saves listing all groups at each removal.
+        let is_last_group = open_groups.len() <= 1 && self.engine.groups().len() == 1;
+        if is_last_group && let Some(siblings) = &self.siblings {
+            let mut model = self.new_group.clone();
+            siblings.complete(&mut model);
+            tables_file::write(&self.settings, &model);
+        }
         let ticket = self.engine.submit_held(batch)?;
         open_groups.remove(&number);
         self.engine.purge_after_flush()?;

@@ -11,9 +11,9 @@ use raftlog_fastlog::policy::Ack;
 ///
 /// It is done only when all earlier writes of its group are, so they may be awaited in any order.
 ///
-/// In a log with many groups, the first wait writes everything that was submitted, with one sync. If
-/// nobody waits, the log does that half a second after the last submission, and at the latest after five
-/// seconds. A log with a single group begins to write at once.
+/// The log begins to write a `Ready` at once, and so it does every write if it has a single group. With many
+/// groups, the other writes gather: the first wait writes them all, with one sync. If nobody waits, the log
+/// does that half a second after the last submission, and at the latest after five seconds.
 #[must_use = "wait for it before the node acts on the write, or sends the persisted messages of a Ready"]
 #[non_exhaustive]
 pub struct Persisting {

@@ -45,6 +45,8 @@ pub(crate) struct Records {
     membership_places: Mutex<MembershipPlaces>,
     /// For each stage, the newest write that has to reach it. The oldest write comes first.
     awaited_writes: Mutex<Vec<(Arc<Ticket>, Ack)>>,
+    /// The changes with which the group was opened, until they are known to be written.
+    opening: Mutex<Option<Arc<Ticket>>>,
 }
 
 fn codec_error(settings: &Settings, why: String) -> Error {
@@ -74,6 +76,7 @@ impl Records {
             membership_change: MembershipChange::default(),
             membership_places: Mutex::default(),
             awaited_writes: Mutex::default(),
+            opening: Mutex::default(),
         }
     }
 
@@ -103,6 +106,10 @@ impl Records {
 
     pub(crate) fn awaited_writes(&self) -> MutexGuard<'_, Vec<(Arc<Ticket>, Ack)>> {
         self.awaited_writes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn opening(&self) -> MutexGuard<'_, Option<Arc<Ticket>>> {
+        self.opening.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Decodes the value in the key of `record` with the program's types.

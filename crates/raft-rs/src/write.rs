@@ -27,22 +27,40 @@ impl LogStore {
         self.submit(ready)?.wait()
     }
 
-    /// Like [`LogStore::persist`], but waits only while too much data is queued for the disk.
+    /// Like [`LogStore::persist`], but waits only while too much data is queued for the disk. The write
+    /// begins at once.
     ///
     /// # Errors
     /// If the entries do not continue the log, or the log has failed.
     pub fn submit(&self, ready: &Ready) -> Result<Persisting, Error> {
         let snapshot = Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty());
-        self.submit_parts(snapshot, ready.entries(), ready.hs())
+        // A loop may do other work before it waits, and the disk should work meanwhile.
+        match self.batch_of_parts(snapshot, ready.entries(), ready.hs())? {
+            Some((batch, mark)) => self.group.submit(batch, mark),
+            // The messages of this `Ready` may repeat what an earlier one has promised.
+            None => Ok(self.group.earlier_writes()),
+        }
     }
 
-    /// Submits the parts of a `Ready` as one batch.
-    fn submit_parts(
+    /// Submits what is only a part of a `Ready`.
+    fn submit_part(
+        &self,
+        entries: &[Entry],
+        hard_state: Option<&HardState>,
+    ) -> Result<Persisting, Error> {
+        match self.batch_of_parts(None, entries, hard_state)? {
+            Some((batch, mark)) => self.group.submit_held(batch, mark),
+            None => Ok(self.group.earlier_writes()),
+        }
+    }
+
+    /// The parts of a `Ready` as one batch, and the stage that it must reach. `None` if they change nothing.
+    fn batch_of_parts(
         &self,
         snapshot: Option<&Snapshot>,
         entries: &[Entry],
         hard_state: Option<&HardState>,
-    ) -> Result<Persisting, Error> {
+    ) -> Result<Option<(Batch, Ack)>, Error> {
         let group = &self.group;
         let mut batch = Batch::new();
         // The latest stage that one of the parts must reach before the node acts on it.
@@ -59,11 +77,7 @@ impl LogStore {
             let mark_of_hard_state = self.add_hard_state(&mut batch, hard_state)?;
             mark = mark.max(Some(mark_of_hard_state));
         }
-        match mark {
-            Some(mark) if !batch.is_empty() => group.submit(batch, mark),
-            // The messages of this `Ready` may repeat what an earlier one has promised.
-            _ => Ok(group.earlier_writes()),
-        }
+        Ok(mark.filter(|_| !batch.is_empty()).map(|mark| (batch, mark)))
     }
 
     /// raft-rs hands out a snapshot only if it replaces the whole log and the members.
@@ -109,7 +123,7 @@ impl LogStore {
     /// # Errors
     /// As [`LogStore::submit`].
     pub fn submit_append(&self, entries: &[Entry]) -> Result<Persisting, Error> {
-        self.submit_parts(None, entries, None)
+        self.submit_part(entries, None)
     }
 
     /// Replaces the HardState. Waits for a sync if the term or the vote is new.
@@ -125,7 +139,7 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
-        self.submit_parts(None, &[], Some(hard))
+        self.submit_part(&[], Some(hard))
     }
 
     /// Replaces the whole log and the members with a snapshot that a leader has sent, and waits until
@@ -144,7 +158,7 @@ impl LogStore {
     pub fn submit_apply_snapshot(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
         let mut batch = Batch::new();
         let mark = self.add_applied_snapshot(&mut batch, snapshot)?;
-        self.group.submit(batch, mark)
+        self.group.submit_held(batch, mark)
     }
 
     /// Adds `snapshot` and the HardState that follows from it. Returns the stage that the batch must reach.
@@ -203,7 +217,7 @@ impl LogStore {
 
     fn submit_if_any(&self, batch: Option<Batch>, mark: Ack) -> Result<Persisting, Error> {
         match batch {
-            Some(batch) => self.group.submit(batch, mark),
+            Some(batch) => self.group.submit_held(batch, mark),
             None => Ok(self.group.earlier_writes()),
         }
     }
@@ -224,7 +238,7 @@ impl LogStore {
     pub fn submit_set_conf_state(&self, members: &ConfState) -> Result<Persisting, Error> {
         let mut batch = Batch::new();
         self.group.set_record(&mut batch, Record::Members, &self.encoded(members)?)?;
-        self.group.submit(batch, Ack::Durable)
+        self.group.submit_held(batch, Ack::Durable)
     }
 
     /// Replaces the entries through the index of `snapshot` with it, and frees their space. Nodes that

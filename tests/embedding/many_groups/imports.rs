@@ -177,6 +177,32 @@ fn an_import_and_an_export_of_500_groups_take_at_most_60_syncs_each() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_start_that_opens_500_groups_takes_few_more_syncs_than_one_with_a_single_group() {
+    for library in LIBRARIES {
+        // The first start after the import, a restart, and a start after a power cut.
+        let syncs_of_starts = |groups| {
+            let node = Node::new(library, groups);
+            let fs = disk_with_old_store();
+            node.import(&fs).unwrap();
+            let start = |fs: &SimFs| {
+                count_syncs(fs, || assert_eq!(node.last_indexes(fs), vec![LAST_INDEX; groups]))
+            };
+            let first = start(&fs);
+            let second = start(&fs);
+            let clock = Arc::new(SimClock::new());
+            let disk = Arc::new(fs.clone());
+            let running = FastLog::open(disk, clock, Path::new(LOG), &Options::default()).unwrap();
+            running.sync().unwrap();
+            [first, second, start(&after_power_cut(&fs))]
+        };
+        for (one, many) in syncs_of_starts(1).into_iter().zip(syncs_of_starts(500)) {
+            assert!(many <= one + 5, "{library:?}: {many} syncs instead of {one}");
+        }
+    }
+}
+
+#[test]
 fn an_imported_log_syncs_every_append() {
     for library in LIBRARIES {
         let fs = disk_with_old_store();

@@ -6,6 +6,7 @@ mod purges;
 mod submitted;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use raft::prelude::{ConfState, Entry, Snapshot};
 use raftlog_raft_rs::{Adapter, Builder, Fill};
@@ -29,6 +30,16 @@ fn after_power_cut(fs: &SimFs) -> SimFs {
     let mut choice = Choice::default();
     images.choose(ImageNo(0), &mut choice);
     SimFs::on(images.build(&choice))
+}
+
+fn wait_until(is_done: impl Fn() -> bool) {
+    for _ in 0..30_000 {
+        if is_done() {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(2));
+    }
+    panic!("the log's threads have not done their work");
 }
 
 fn names(count: usize) -> Vec<String> {

@@ -7,7 +7,9 @@ use raftlog_raft_rs::{CreateWithSnapshot, Durability, Error, Groups, LogStore, P
 use raftlog_simulate::moments_of_job;
 use raftlog_vfs::sim::{ImageSampling, Profile, SimClock, SimFs};
 
-use super::{after_power_cut, builder, builder_with, entries, example, members, names, snapshot};
+use super::{
+    after_power_cut, builder, builder_with, entries, example, members, names, snapshot, wait_until,
+};
 
 fn open(fs: &SimFs) -> Groups<LogStore> {
     builder::<LogStore>(fs).open_groups().unwrap()
@@ -22,16 +24,6 @@ fn outline(store: &LogStore) -> (HardState, ConfState, u64, u64, Option<Snapshot
 
 fn hard_state(term: u64, vote: u64, commit: u64) -> HardState {
     HardState { term, vote, commit, ..HardState::default() }
-}
-
-fn wait_until(is_done: impl Fn() -> bool) {
-    for _ in 0..30_000 {
-        if is_done() {
-            return;
-        }
-        std::thread::sleep(Duration::from_millis(2));
-    }
-    panic!("the log's threads have not done their work");
 }
 
 type Write = fn(&LogStore) -> Result<Persisting, Error>;
@@ -108,6 +100,21 @@ fn a_blocking_call_with_nothing_to_write_does_not_wait_for_earlier_writes() {
     assert_eq!(groups.counters().syncs, before);
     earlier.wait().unwrap();
     assert_eq!(groups.counters().syncs, before + 1);
+}
+
+/// The clock stands still, so a write that waited for those of other groups would never begin.
+#[test]
+fn a_submitted_ready_becomes_durable_without_a_wait() {
+    let fs = SimFs::new(Profile::Drop);
+    let groups = open(&fs);
+    let store = groups.create_with_snapshot("a", &snapshot(5)).unwrap();
+    let _held = groups.submit_create("b").unwrap();
+    let logger = slog::Logger::root(slog::Discard, slog::o!());
+    let mut node = RawNode::new(&Config::new(1), store.clone(), &logger).unwrap();
+    node.campaign().unwrap();
+    let _unawaited = store.submit(&node.ready()).unwrap();
+    let durable = || outline(&open(&after_power_cut(&fs)).open("a").unwrap()).0;
+    wait_until(|| durable() == hard_state(6, 1, 5));
 }
 
 #[test]

@@ -5,7 +5,8 @@ use std::path::Path;
 use fastrand::Rng;
 use protobuf::Message;
 use raft::Storage;
-use raft::eraftpb::{ConfState, Entry, HardState, SnapshotMetadata};
+use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
+use raft::storage::MemStorage;
 use raftlog_raft_rs::{Error, LogStore};
 
 use super::{Files, History, Position, Serialiser, Start, Step, add_machine_table, pick};
@@ -61,6 +62,21 @@ impl History {
             vote: Some(1),
             commit: index + count,
         }
+    }
+
+    /// What a store of raft-rs returns for this group.
+    pub fn in_memory(&self) -> MemStorage {
+        let storage = MemStorage::new();
+        if let Some(purged) = self.purged {
+            let mut snapshot = Snapshot::default();
+            snapshot.mut_metadata().index = purged.index;
+            snapshot.mut_metadata().term = purged.term;
+            storage.wl().apply_snapshot(snapshot).unwrap();
+        }
+        storage.wl().append(&Vec::from_iter(self.entries.iter().copied().map(entry))).unwrap();
+        storage.wl().set_hardstate(hard_state(self.current_term, self.vote, self.commit));
+        storage.wl().set_conf_state(members());
+        storage
     }
 }
 

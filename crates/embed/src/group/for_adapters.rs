@@ -4,7 +4,6 @@
 use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
-use crate::purge_rounds::PurgeRounds;
 use crate::purged_members::MembershipPlaces;
 use crate::records::{Readability, Records};
 use crate::resume::ResumeRule;
@@ -38,15 +37,36 @@ impl Group {
         if self.log.settings.is_unfinished_copy { Ack::Accepted } else { mark }
     }
 
-    /// Submits `batch`, which must reach `mark` before the node acts on it.
+    /// Whether the program has opened the log for many groups.
+    pub fn is_shared(&self) -> bool {
+        self.log.is_shared()
+    }
+
+    /// Submits `batch`, which must reach `mark` before the node acts on it. Its write begins at once.
     pub fn submit(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
-        // A single group has nobody to share a sync with, so its write may as well begin.
-        let ticket = if self.log.is_shared() {
-            self.engine().submit_held(batch)?
-        } else {
-            self.engine().submit(batch)?
-        };
-        Ok(self.add_awaited_write(ticket, mark))
+        Ok(self.add_awaited_write(self.engine().submit(batch)?, mark))
+    }
+
+    /// Like [`Group::submit`], but the write waits a while for the batches of other groups.
+    pub fn submit_held(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
+        if !self.is_shared() {
+            return self.submit(batch, mark);
+        }
+        Ok(self.add_awaited_write(self.engine().submit_held(batch)?, mark))
+    }
+
+    /// Keeps the `changes` with which the group was opened, for [`Group::await_opening`].
+    pub(crate) fn keep_opening(&self, changes: Ticket) {
+        *self.records.opening() = Some(Arc::new(changes));
+    }
+
+    /// Waits until the changes with which the group was opened are written. They include the restart vote,
+    /// so a leader must call this before it sends entries that are not written yet.
+    pub async fn await_opening(&self) -> Result<(), Error> {
+        let Some(changes) = self.records.opening().clone() else { return Ok(()) };
+        changes.reaching(Ack::Written).await?;
+        *self.records.opening() = None;
+        Ok(())
     }
 
     /// Adds a write to those of this group that must each reach a stage, and returns them all.
@@ -63,11 +83,6 @@ impl Group {
     /// it is done only when the earlier writes are.
     pub fn earlier_writes(&self) -> Persisting {
         Persisting { writes: self.records.awaited_writes().clone() }
-    }
-
-    /// `None` if the log has a single group.
-    pub(crate) fn purge_rounds(&self) -> Option<&Arc<PurgeRounds>> {
-        if self.log.is_shared() { Some(&self.log.purge_rounds) } else { None }
     }
 
     /// Says that the entry `index`, which is about to be appended, changes the members.

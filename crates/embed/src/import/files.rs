@@ -56,7 +56,7 @@ impl ImportLock {
 }
 
 /// Returns a function for `map_err` that adds the `action` and the `path` to an I/O error.
-pub(super) fn failed(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Error {
+pub(crate) fn failed(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Error {
     move |error| IoError::new(action, path, error).into()
 }
 
@@ -257,7 +257,7 @@ impl Files<'_> {
         self.copy_permissions(from, to)
     }
 
-    pub(super) fn copy_permissions(self, from: &Path, to: &Path) -> Result<(), Error> {
+    pub(crate) fn copy_permissions(self, from: &Path, to: &Path) -> Result<(), Error> {
         let found = self.0.metadata(from).map_err(failed("access", from))?;
         let fs = self.0.as_ref();
         let allowed = allowed_mode(&guards_above(fs, from), &guards_above(fs, to), found.owner);
