@@ -3,6 +3,8 @@
 
 use std::ops::RangeInclusive;
 
+use protobuf::Message;
+use raft::eraftpb;
 use raftlog::fastlog::format::GroupNo;
 use raftlog::fastlog::{Batch, Error, FastLog, Options};
 use raftlog::model::{Candidate, Entry, LogIndex, StableValue, Term};
@@ -11,6 +13,9 @@ use serde_json::Value;
 
 use super::own_store;
 use crate::support::case::Case;
+use crate::support::redb_builder::{
+    Rows, openraft_json, openraft_postcard, openraft_vote, write_redb,
+};
 use crate::support::stores::write_bolt_log;
 
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("raft_log");
@@ -193,9 +198,113 @@ fn an_outdated_copy_is_refused_without_a_stamp() {
         set_old(&case, "current_term", 6);
         assert_refused(&case);
     }
-    let [shared, _] = trials_without_stamp();
-    set_old(&shared, "voted_for", 77);
-    assert_refused(&shared);
+    // The candidate 5 has the same bytes as the term.
+    for candidate in [77, 5] {
+        for case in trials_without_stamp() {
+            set_old(&case, "voted_for", candidate);
+            assert_refused(&case);
+        }
+    }
+}
+
+#[test]
+fn a_snapshot_without_a_purge_mark_makes_a_copy_outdated() {
+    for case in trials_without_stamp() {
+        purge_old(&case, 101);
+        assert_refused(&case);
+    }
+    // Some stores leave their old entries.
+    for case in trials_without_stamp() {
+        set_old(&case, "commit_index", 100);
+        drop(start(&case, None).unwrap());
+        set_old(&case, "commit_index", 250);
+        assert_refused(&case);
+    }
+}
+
+#[test]
+fn the_fastlog_build_may_remove_the_old_entries_before_its_first_append() {
+    for case in trials_without_stamp() {
+        let layout = case.out("inspect d/raft.redb --layout");
+        drop(start(&case, Some(&layout)).unwrap());
+        purge_old(&case, 101);
+        drop(start(&case, Some(&layout)).unwrap());
+    }
+}
+
+#[test]
+fn the_fastlog_build_may_vote_in_its_keys_before_its_first_append() {
+    for (key, number) in [("raft_meta/voted_for", 5_u64), ("raft_meta/current_term", 6)] {
+        for case in trials_without_stamp() {
+            set_new(&case, key, &number.to_le_bytes());
+            drop(start(&case, None).unwrap());
+        }
+    }
+}
+
+fn set_new(case: &Case, key: &str, value: &[u8]) {
+    let (log, group) = start(case, None).unwrap();
+    let mut batch = Batch::new();
+    batch.set_stable(group, key.as_bytes(), &StableValue::bytes(value)).unwrap();
+    log.write(batch).unwrap();
+}
+
+/// A trial copy of a file with these `rows`, one record, and a state machine that has changed since.
+fn shared_trial(rows: Rows, key: &'static str, value: Vec<u8>) -> Case {
+    let case = Case::empty();
+    case.run(0, "mkdir d");
+    write_redb(&case.path("d/raft.redb"), &[("raft_log", rows)], &[("meta", vec![(key, value)])]);
+    add_order(&case, "first");
+    case.out(&format!("{TRIAL} --allow-loss other-tables"));
+    add_order(&case, "second");
+    drop(start(&case, None).unwrap());
+    case
+}
+
+fn set_old_record(case: &Case, key: &str, value: &[u8]) {
+    write_old(case, |transaction| {
+        let records = TableDefinition::<&str, &[u8]>::new("meta");
+        transaction.open_table(records).unwrap().insert(key, value).unwrap();
+    });
+}
+
+#[test]
+fn a_vote_in_any_encoding_makes_the_copy_of_a_shared_file_outdated() {
+    let in_json = [(3, 1), (4, 1), (3, 2)].map(|(term, node)| openraft_vote(term, node));
+    let in_postcard = [[3, 1, 1], [4, 1, 1], [3, 2, 1]].map(Vec::from);
+    for (rows, [first, later @ ..]) in
+        [(openraft_json(20), in_json), (openraft_postcard(20), in_postcard)]
+    {
+        let trial = || shared_trial(rows.clone(), "vote", first.clone());
+        for vote in later {
+            let case = trial();
+            set_old_record(&case, "vote", &vote);
+            assert_refused(&case);
+
+            let case = trial();
+            set_new(&case, "vote", &vote);
+            drop(start(&case, None).unwrap());
+        }
+    }
+}
+
+#[test]
+fn the_commit_index_in_a_hard_state_is_no_vote() {
+    let hard_state = |term, vote, commit| {
+        eraftpb::HardState { term, vote, commit, ..Default::default() }.write_to_bytes().unwrap()
+    };
+    let row = |index| {
+        let data = b"set x".to_vec().into();
+        let entry = eraftpb::Entry { index, term: 3, data, ..Default::default() };
+        (index, entry.write_to_bytes().unwrap())
+    };
+    for later in [hard_state(5, 0, 18), hard_state(4, 2, 18), hard_state(4, 0, 250)] {
+        let case = shared_trial((1..=20).map(row).collect(), "hard_state", hard_state(4, 0, 18));
+        set_old_record(&case, "hard_state", &hard_state(4, 0, 20));
+        drop(start(&case, None).unwrap());
+        set_old_record(&case, "hard_state", &later);
+        assert_refused(&case);
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@
 
 mod json;
 mod numbers;
+mod records;
 mod redb_file;
 mod stamp;
 
@@ -14,11 +15,10 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use crate::error::Error;
-use numbers::{KeyPattern, read_field};
-use raftlog_model::bytes::crc32;
+use numbers::KeyPattern;
 use raftlog_model::{Entry, IndexRange, IoError, LogIndex, LogState};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile};
-use redb_file::RedbFile;
+use redb_file::{RedbFile, Table};
 pub use stamp::OldLogStamp;
 
 /// A group that was converted from redb.
@@ -26,6 +26,8 @@ pub(super) struct Converted<'g> {
     /// Empty for the unnamed group.
     pub(super) name: &'g str,
     pub(super) state: &'g LogState,
+    /// Whether the FastLog build has run on it. A start may also leave no trace.
+    pub(super) is_known_to_have_started: bool,
     pub(super) read: &'g dyn Fn(LogIndex) -> Result<Option<Entry>, Error>,
 }
 
@@ -34,7 +36,9 @@ pub(super) struct Converted<'g> {
 struct OldLog {
     /// The index and the row of its last entry. `None` if it has none, or the keys cannot be decoded.
     last_entry: Option<(u64, Vec<u8>)>,
-    /// Whether it has a term, a vote or a purge mark that the FastLog lacks.
+    /// Whether its table of entries exists, and has no row.
+    is_emptied: bool,
+    /// Whether it has a term, a vote or a snapshot that the FastLog lacks.
     has_later_record: bool,
     /// Whether tables that are no part of the log have rows.
     has_other_rows: bool,
@@ -73,7 +77,14 @@ impl Converted<'_> {
         if old_log.has_later_record {
             return Ok(true);
         }
-        let Some((index, row)) = &old_log.last_entry else { return Ok(is_unused) };
+        let Some((index, row)) = &old_log.last_entry else {
+            // A snapshot empties the log, but so may the FastLog build when it cleans up after itself.
+            let has_snapshot = old_log.is_emptied
+                && self.state.bounds.is_some()
+                && !self.has_appended()
+                && !self.is_known_to_have_started;
+            return Ok(is_unused || has_snapshot);
+        };
         // The state machine may have written its first rows since the conversion.
         let is_shared = old_log.has_other_rows && self.noted("other_tables") != Some("split-off");
         Ok(self.lacks_entry(*index, row)? || (is_unused && !is_shared))
@@ -97,7 +108,7 @@ impl Converted<'_> {
     }
 
     fn has_appended(&self) -> bool {
-        self.noted_number("source_end").is_some_and(|end| end != self.last_index())
+        self.noted_number("source_end") != Some(self.last_index())
     }
 
     /// The name of the table in a `place` or a record of the note.
@@ -122,9 +133,13 @@ impl Converted<'_> {
                 None => format!("{usual}/{{}}"),
             }
         };
+        let record = |key: &str, role: &str| {
+            format!(r#"{{"table":"{}","key":"{key}","{role}":"u64be"}}"#, table("confs.0", "conf"))
+        };
         vec![
             format!(r#"{{"table":"{}","role":"entries"}}"#, table("logs", "logs")),
-            format!(r#"{{"table":"{}","key":"CurrentTerm"}}"#, table("confs.0", "conf")),
+            record("CurrentTerm", "current_term"),
+            record("LastVoteTerm", "vote_term"),
         ]
     }
 
@@ -134,26 +149,15 @@ impl Converted<'_> {
         let own_tables = Vec::from_iter(places.iter().filter_map(|place| self.table_of(place)));
         let mut old_log = OldLog {
             has_other_rows: file.tables_with_rows().any(|name| !own_tables.contains(name)),
+            has_later_record: self.has_later_record(&file)?,
             ..OldLog::default()
         };
         for place in &places {
-            if json::find(place, "role") == Some("entries") {
-                old_log.last_entry = self.last_entry_in(&file, place)?;
-            }
-            // hashicorp/raft's encoding has a name, and so no layout.
-            if json::find(place, "key") == Some("CurrentTerm")
-                && self.noted("described").is_none()
-                && let Some(row) = self.row_of(&file, place)?
+            if json::find(place, "role") == Some("entries")
+                && let Some(table) = self.table_of(place).and_then(|name| file.table(&name))
             {
-                let own_row = self.stable_value(b"CurrentTerm");
-                old_log.has_later_record |= self.is_later_term("u64be", &row, own_row);
-            }
-        }
-        for record in self.noted_list("described.layout.record") {
-            if is_of_log(record)
-                && let Some(row) = self.row_of(&file, record)?
-            {
-                old_log.has_later_record |= self.is_later_record(record, &row);
+                old_log.is_emptied = table.is_empty();
+                old_log.last_entry = self.last_entry_in(&file, table)?;
             }
         }
         Ok(old_log)
@@ -162,11 +166,8 @@ impl Converted<'_> {
     fn last_entry_in(
         &self,
         file: &RedbFile<'_>,
-        place: &str,
+        table: &Table,
     ) -> io::Result<Option<(u64, Vec<u8>)>> {
-        let Some(table) = self.table_of(place).and_then(|name| file.table(&name)) else {
-            return Ok(None);
-        };
         let pattern = self.noted("described.layout.log.key");
         let Some(pattern) = KeyPattern::new(pattern, &table.key_type) else { return Ok(None) };
         let mut last: Option<(u64, Vec<u8>)> = None;
@@ -178,17 +179,6 @@ impl Converted<'_> {
             if pattern.is_ordered { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         Ok(last)
-    }
-
-    fn row_of(&self, file: &RedbFile<'_>, record: &str) -> io::Result<Option<Vec<u8>>> {
-        let Some(table) = self.table_of(record).and_then(|name| file.table(&name)) else {
-            return Ok(None);
-        };
-        file.value_of(table, &json::find(record, "key").unwrap_or("").replace("{group}", self.name))
-    }
-
-    fn stable_value(&self, key: &[u8]) -> Option<&[u8]> {
-        self.state.stable.get(key).map(|value| &*value.bytes)
     }
 
     /// Whether the group lacks the entry at `index`, with which the old log ends in this `row`.
@@ -212,50 +202,6 @@ impl Converted<'_> {
         }
         Ok(differs.unwrap_or(index != self.last_index()))
     }
-
-    /// Whether the `row` of a `record` of the layout shows a write that the group lacks.
-    fn is_later_record(&self, record: &str, row: &[u8]) -> bool {
-        let field = |role| json::find(record, role);
-        let key = format!("{}/{}", field("table").unwrap_or(""), field("key").unwrap_or(""));
-        let own_row = self.stable_value(key.as_bytes());
-        if own_row == Some(row) {
-            return false;
-        }
-        if field("current_term").is_some_and(|term| self.is_later_term(term, row, own_row)) {
-            return true;
-        }
-        if field("purged").and_then(|purged| read_field(purged, row)) > Some(self.last_index()) {
-            return true;
-        }
-        // While the group is in the term of the conversion, any new vote is one that it lacks.
-        let is_vote =
-            field("vote").or(field("current_term")).is_some() && field("commit").is_none();
-        let term = self.state.hard.term.map(|term| term.0);
-        let converted_values = self.noted_list("leftovers.values");
-        is_vote
-            && !self.has_appended()
-            && term == self.noted_number("left_terms.1")
-            && !converted_values.is_empty()
-            && !converted_values.contains(&crc32(row).to_string().as_str())
-    }
-
-    /// The program may keep its term in the HardState, or in `own_row`, the converted record.
-    fn is_later_term(&self, field: &str, row: &[u8], own_row: Option<&[u8]>) -> bool {
-        let in_record = own_row.and_then(|own_row| read_field(field, own_row));
-        let own_term = self.state.hard.term.map(|term| term.0).max(in_record);
-        // A program may move only its entries to FastLog, and go on voting in the redb file.
-        let has_voted_here = own_term > self.noted_number("left_terms.1");
-        if self.has_appended() && !has_voted_here {
-            return false;
-        }
-        read_field(field, row) > Some(own_term.unwrap_or(0))
-    }
-}
-
-/// Whether a `record` of the layout has a vote or a purge mark, and the state machine does not write it.
-fn is_of_log(record: &str) -> bool {
-    let has = |role: &str| json::find(record, role).is_some();
-    (has("current_term") || has("vote") || has("purged")) && !has("applied") && !has("snapshot")
 }
 
 /// `None` if no file is at `path`.

@@ -52,8 +52,8 @@ impl FastLog {
     /// they are missing. Otherwise the log must exist, because a node that starts empty beside
     /// its unconverted log could vote twice.
     ///
-    /// A converted log is refused if the redb log at `old` has since got an entry or a vote that it
-    /// lacks. The program may keep other tables in that file, and may have it open.
+    /// A converted log is refused if the redb log at `old` has since got an entry, a vote or a
+    /// snapshot that it lacks. The program may keep other tables in that file, and may have it open.
     ///
     /// `redb_layout` is the text of the program's layout file. It is stored in the group's stable key
     /// `raftlog.redb-layout`, so that `raftlog migrate` can roll back a node that never had a redb log.
@@ -189,7 +189,12 @@ impl ExtendedOptions {
         };
         let state = log.state(group).unwrap_or_default();
         let read = |index| log.read(group, index);
-        let converted = Converted { name: id.name().unwrap_or(""), state: &state, read: &read };
+        let converted = Converted {
+            name: id.name().unwrap_or(""),
+            state: &state,
+            is_known_to_have_started: state.stable.contains_key(REDB_LAYOUT_KEY),
+            read: &read,
+        };
         if converted.is_outrun_by(&OsFs, old)? {
             let what = format!(
                 "{} has changed since it was converted, so this FastLog may lack acknowledged \

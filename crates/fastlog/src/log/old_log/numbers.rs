@@ -1,10 +1,12 @@
 //! Reads indexes and terms by the usual key patterns and fields of a layout. Any other form is unknown.
 
 use super::json;
-use raftlog_model::bytes::split_varint;
+use raftlog_model::bytes::{Field, fields, split_varint};
 
 /// No log gets this far. A larger number is the key of a record, or has another encoding.
 const NUMBER_MAX: u64 = 1 << 48;
+/// What a step reads in an absent `Option`.
+const ABSENT: u64 = u64::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
@@ -116,6 +118,16 @@ pub(super) fn literal_bytes(text: &str) -> Option<Vec<u8>> {
 
 /// The number that the steps of a `field` lead to in `row`.
 pub(super) fn read_field(field: &str, row: &[u8]) -> Option<u64> {
+    follow_steps(field, row).filter(|number| *number < NUMBER_MAX)
+}
+
+/// Whether `row` says that it has no value for `field`.
+pub(super) fn has_no_value(field: &str, row: &[u8]) -> bool {
+    let Some(number) = follow_steps(field, row) else { return false };
+    number == ABSENT || field.split(',').any(|step| step.trim() == format!("none {number}"))
+}
+
+fn follow_steps(field: &str, row: &[u8]) -> Option<u64> {
     let mut number = None;
     let mut rest = row;
     for step in field.split(',').map(str::trim).filter(|step| !step.starts_with("none ")) {
@@ -123,7 +135,7 @@ pub(super) fn read_field(field: &str, row: &[u8]) -> Option<u64> {
         number = found;
         rest = after;
     }
-    number.filter(|number| *number < NUMBER_MAX)
+    number
 }
 
 /// The number that a step reads, if any, and the bytes after it.
@@ -131,16 +143,16 @@ fn read_step<'r>(step: &str, bytes: &'r [u8]) -> Option<(Option<u64>, &'r [u8])>
     let (number, rest) = match step.split_once(' ').unwrap_or((step, "")) {
         ("skip", count) => return Some((None, bytes.get(count.parse::<usize>().ok()?..)?)),
         ("option", inner) => match bytes.split_first()? {
-            (0, rest) => return Some((None, rest)),
+            (0, rest) => return Some((Some(ABSENT), rest)),
             (1, rest) => return read_step(inner, rest),
             _ => return None,
         },
         ("json", path) => {
             let value = json::find(std::str::from_utf8(bytes).ok()?, path)?;
-            return Some((value.parse().ok(), &[]));
+            let number = if value == "null" { Some(ABSENT) } else { value.parse().ok() };
+            return Some((number, &[]));
         }
-        // Encoders write the fields in order, and raft-rs has the term in the first.
-        ("protobuf", "1") => split_varint(bytes.strip_prefix(&[0x08])?)?,
+        ("protobuf", wanted) => return Some((protobuf_number(bytes, wanted.parse().ok()?), &[])),
         ("varint", "") => split_varint(bytes)?,
         ("bincode", "") => match bytes.split_first()? {
             (251, rest) => Form::Little(2).split(rest)?,
@@ -152,4 +164,17 @@ fn read_step<'r>(step: &str, bytes: &'r [u8]) -> Option<(Option<u64>, &'r [u8])>
         _ => Form::named(step)?.split(bytes)?,
     };
     Some((Some(number), rest))
+}
+
+/// protobuf leaves out a field that is 0.
+fn protobuf_number(message: &[u8], wanted: u64) -> Option<u64> {
+    let mut found = 0;
+    for field in fields(message) {
+        match field.ok()? {
+            (tag, Field::Number(number)) if tag == wanted => found = number,
+            (tag, _) if tag == wanted => return None,
+            _ => {}
+        }
+    }
+    Some(found)
 }

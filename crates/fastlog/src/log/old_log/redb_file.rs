@@ -54,6 +54,27 @@ impl Table {
         })
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.root.is_none()
+    }
+
+    /// The bytes of the key that a layout writes as `literal`, for the `group` with this name.
+    fn key_of(&self, literal: &str, group: &str) -> Option<Vec<u8>> {
+        if self.key_type.starts_with("(u64,") {
+            let name = literal.strip_prefix("{group},").unwrap_or(literal);
+            return Some([&group.parse::<u64>().ok()?.to_le_bytes(), name.as_bytes()].concat());
+        }
+        let literal = literal.replace("{group}", group);
+        // The note of a named encoding has no key for a table with one row for each group.
+        let number = if literal.is_empty() { group.parse::<u128>() } else { literal.parse() };
+        match (number, self.key_width) {
+            (Ok(number), Some(width)) if self.key_type.starts_with(['u', 'i']) => {
+                number.to_le_bytes().get(..width).map(<[u8]>::to_vec)
+            }
+            _ => literal_bytes(&literal),
+        }
+    }
+
     /// The keys and values of a leaf page.
     fn rows_in<'p>(&self, page: &'p [u8]) -> Option<Vec<(&'p [u8], &'p [u8])>> {
         let count = usize::from(u16_at(page, 2)?);
@@ -122,17 +143,14 @@ impl<'f> RedbFile<'f> {
         self.tables.iter().filter(|(_, table)| table.root.is_some()).map(|(name, _)| name)
     }
 
-    /// The value of the row whose key is the `literal` of a layout. `None` also if the type of the
-    /// values adds bytes that this reader does not know.
-    pub(super) fn value_of(&self, table: &Table, literal: &str) -> io::Result<Option<Vec<u8>>> {
-        let is_integer = table.key_type.starts_with(['u', 'i']);
-        let wanted = match (literal.parse::<u128>(), table.key_width) {
-            (Ok(number), Some(width)) if is_integer => {
-                number.to_le_bytes().get(..width).map(<[u8]>::to_vec)
-            }
-            _ => literal_bytes(literal),
-        };
-        let Some(wanted) = wanted else { return Ok(None) };
+    /// The value of the row whose key is the `literal` of a layout.
+    pub(super) fn value_of(
+        &self,
+        table: &Table,
+        literal: &str,
+        group: &str,
+    ) -> io::Result<Option<Vec<u8>>> {
+        let Some(wanted) = table.key_of(literal, group) else { return Ok(None) };
         let mut found = None;
         self.visit_backwards(table, &mut |key, value| {
             if content(&table.key_type, key) != Some(wanted.as_slice()) {
@@ -211,6 +229,5 @@ fn content<'b>(type_name: &str, stored: &'b [u8]) -> Option<&'b [u8]> {
         let (len, rest) = stored.split_first()?;
         return (usize::from(*len) == rest.len()).then_some(rest);
     }
-    let is_plain = ["&[u8]", "&str", "String", "()", "u8", "u16", "u32", "u64", "i64", "u128"];
-    (is_plain.contains(&type_name) || type_name.starts_with("[u8;")).then_some(stored)
+    Some(stored)
 }
