@@ -85,6 +85,33 @@ fn a_plan_for_one_table_names_the_groups_that_it_leaves_out() {
     let plan = young_node().report(0, &format!("{CONVERT} --redb-logs-table raft_log_1 --dry-run"));
     let plan = plan["result"].to_string();
     assert!(plan.contains("not raft_log_2, raft_log_3") && plan.contains("raft_log_{}"), "{plan}");
+    let command = format!("{CONVERT} --redb-logs-table raft_log_1 --dry-run");
+    young_node().says(&command, 0, &["leaves out 2 other logs"]);
+    young_node().says(&format!("{CONVERT} --dry-run"), 0, &["loses nothing"]);
+}
+
+#[test]
+fn groups_without_a_number_are_not_hidden_either() {
+    let store = RaftRsStore::plain(Grouping::TablesPerGroup, MarkEncoding::Metadata);
+    let mut contents = store.files(&[aged(1), aged(2)]).contents;
+    let tables = std::mem::take(&mut contents.tables).into_iter();
+    contents.tables =
+        tables.map(|(name, table)| (name.replace('1', "eu").replace('2', "us"), table)).collect();
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    contents.write(&case.path("n/raft.redb"));
+    let one_table = format!("{CONVERT} --redb-logs-table raft_log_eu --dry-run");
+    case.says(&one_table, 0, &["not raft_log_us", "leaves out 1 other log"]);
+    let all = "migrate n new --to fastlog --redb-group-pattern raft_log_{} --dry-run";
+    case.says(all, 0, &["loses nothing"]);
+    case.says(&format!("{all} --group eu"), 0, &["leaves out 1 other log"]);
+}
+
+#[test]
+fn a_voter_with_the_number_of_an_index_does_not_hinder_the_rollback() {
+    let case = node(Grouping::TablePerRecord, &[History::after(Some(1), (4, 2), 1), aged(2)]);
+    let plan = case.report(0, &format!("{CONVERT} --dry-run"));
+    assert_eq!(plan["result"]["rollback"]["route"], "migrate", "{plan}");
 }
 
 /// A node that has appended entries on FastLog, was backed up to `f.tgz`, and is on redb again.

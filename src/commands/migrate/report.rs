@@ -38,7 +38,7 @@ pub(super) fn report(
     failure: Option<&Failure>,
     answer: &mut Answer<Migrated>,
 ) {
-    let Listed { outcome, unconfirmed, rollback_gaps, vote_warning, .. } = listed;
+    let Listed { outcome, unconfirmed, rollback_gaps, vote_warning, left_out_logs, .. } = listed;
     let Outcome { mut migration, findings } = outcome;
     if let Some(level) = job.unstored_durability {
         migration.plan.notes.push(format!(
@@ -57,12 +57,14 @@ pub(super) fn report(
     }
 
     answer.is_plan = job.request.dry_run;
-    // "loses nothing" would contradict the warning about the vote.
-    let hides_losses = answer.is_plan && vote_warning.is_some() && shown.plan.losses.is_empty();
+    // "loses nothing" would contradict the warning about the vote, or the note about the other logs.
+    let is_incomplete = vote_warning.is_some() || left_out_logs > 0;
+    let hides_losses = answer.is_plan && is_incomplete && shown.plan.losses.is_empty();
     answer.text = migration::unconfirmed_text(&unconfirmed, job.is_in_place, session.out);
     answer.text += &match failure.map(|failure| failure.kind.exit()) {
         None if hides_losses => {
             migration::plan_details(&shown.plan, session.out)
+                + &migration::left_out_text(left_out_logs, session.out)
                 + &findings::brief(&findings, session.out)
         }
         None => migration::done_text(&shown, &findings, session.elapsed_ms(), session.out),

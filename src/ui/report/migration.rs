@@ -82,6 +82,15 @@ pub(crate) fn plan_details(plan: &Plan, paint: Paint) -> String {
     text
 }
 
+/// The last line of a plan whose target lacks `count` logs of the source. Empty if it lacks none.
+pub(crate) fn left_out_text(count: usize, paint: Paint) -> String {
+    if count == 0 {
+        return String::new();
+    }
+    let logs = words::count(count as u64, "other log", "other logs");
+    format!("{}\n", paint.warning(format!("leaves out {logs}")))
+}
+
 /// The losses, one per line.
 pub fn losses_text(plan: &Plan, paint: Paint) -> String {
     if plan.losses.is_empty() {

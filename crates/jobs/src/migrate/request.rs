@@ -9,6 +9,7 @@ use crate::migrate::decoded::{Decoded, has_unusable_rows};
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::resolve::{Resolved, resolve, resolve_options};
 use crate::migrate::rollback::{self, NodeRollback};
+use crate::migrate::unnamed_group::LeftOut;
 use crate::migrate::{
     Destined, Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task,
     Unconfirmed, outcome_of, unnamed_group,
@@ -76,11 +77,20 @@ pub struct Listed {
     pub rollback_gaps: Option<Vec<RollbackGap>>,
     /// The warning for a converted log that has entries, but no term and no vote.
     pub vote_warning: Option<&'static str>,
+    /// How many other logs of the source, or tables that look like them, the target lacks. A note says which.
+    #[doc(hidden)]
+    pub left_out_logs: usize,
 }
 
 impl From<Outcome> for Listed {
     fn from(outcome: Outcome) -> Listed {
-        Listed { outcome, unconfirmed: Vec::new(), rollback_gaps: None, vote_warning: None }
+        Listed {
+            outcome,
+            unconfirmed: Vec::new(),
+            rollback_gaps: None,
+            vote_warning: None,
+            left_out_logs: 0,
+        }
     }
 }
 
@@ -162,7 +172,7 @@ impl Request {
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
-        let Listed { mut outcome, unconfirmed, rollback_gaps, vote_warning } =
+        let Listed { mut outcome, unconfirmed, rollback_gaps, vote_warning, .. } =
             self.run_listing(opened, target, other_tables, targets, observer)?;
         let notes = &mut outcome.migration.plan.notes;
         if let Some(warning) = vote_warning {
@@ -246,7 +256,9 @@ impl Request {
             advise(opened, &mut outcome.findings);
         }
         let mut outcome = migrated?;
-        outcome.migration.plan.notes.extend(self.notes(opened));
+        let left_out = self.left_out(targets.fs.as_ref(), opened);
+        let left_out_logs = left_out.as_ref().map_or(0, |left_out| left_out.count);
+        outcome.migration.plan.notes.extend(self.notes(opened, left_out));
         let rollback_gaps = forecast.as_ref().map(Forecast::gaps);
         // A copy leaves the node as it is, so the node can still start.
         if self.destined.is_some() {
@@ -261,7 +273,7 @@ impl Request {
         )?);
         let vote_warning =
             if lacks_term && reports_missing_term(&outcome) { Some(NO_VOTE) } else { None };
-        Ok(Listed { outcome, unconfirmed, rollback_gaps, vote_warning })
+        Ok(Listed { outcome, unconfirmed, rollback_gaps, vote_warning, left_out_logs })
     }
 
     /// Whether the migration is refused because the target needs decoded entries, and the source has
@@ -343,8 +355,18 @@ impl Request {
         self.redb.schema.clone()
     }
 
+    fn left_out(&self, fs: &dyn Fs, opened: Input<'_>) -> Option<LeftOut> {
+        if let Some(chosen) = &self.group {
+            return LeftOut::groups(opened.store, chosen);
+        }
+        if (opened.store.format(), self.to) != (Format::Redb, Format::FastLog) {
+            return None;
+        }
+        LeftOut::tables(fs, opened.store, self.redb.logs_table.as_deref())
+    }
+
     /// The notes about the node that a successful migration adds to its plan.
-    fn notes(&self, opened: Input<'_>) -> Vec<String> {
+    fn notes(&self, opened: Input<'_>, left_out: Option<LeftOut>) -> Vec<String> {
         // Errors outside this log count too, because the server may use another log in the same
         // data directory.
         let Recognised { findings, store, .. } = opened.description;
@@ -354,7 +376,11 @@ impl Request {
         advise(opened, &mut elsewhere);
         let elsewhere = elsewhere.worded(self.wording);
         let notes = self.note_about_format(opened).into_iter().chain(opened.store.encoding_doubt());
-        let about_group = unnamed_group::note(opened.store).filter(|_| self.to == Format::FastLog);
+        let about_group = match left_out {
+            Some(left_out) => Some(left_out.note),
+            None if self.to == Format::FastLog => unnamed_group::note(opened.store),
+            None => None,
+        };
         let notes = notes.chain(about_group);
         notes.chain(elsewhere.iter().map(|finding| finding.facts.to_string())).collect()
     }

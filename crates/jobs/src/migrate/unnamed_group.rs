@@ -1,40 +1,93 @@
-//! The note for a log that may be one group of a node, although it is converted without a name.
+//! The notes for a conversion that may take only one of the groups of a node.
 
 use crate::model::GroupId;
 use crate::store::embedded::RedbPlace;
+use crate::store::redb::possible_logs;
 use crate::store::{Format, Store};
+use crate::vfs::Fs;
 
-/// How many tables of other groups the note lists.
+/// How many tables of other groups a note lists.
 const LISTED_MAX: usize = 3;
+/// What stands before the group in the name of a table.
+const SEPARATORS: [char; 5] = ['-', '.', '/', '_', ':'];
 
-/// `None` unless the only log of a redb file is in a table with a number in its name. Only the
-/// application knows whether that number is a group.
+/// The logs of the source that do not become logs of the target.
+pub(super) struct LeftOut {
+    pub(super) count: usize,
+    pub(super) note: String,
+}
+
+impl LeftOut {
+    /// The groups besides the `chosen` one.
+    pub(super) fn groups(source: &dyn Store, chosen: &GroupId) -> Option<LeftOut> {
+        let count = source.groups().ok()?.iter().filter(|group| *group != chosen).count();
+        if count == 0 {
+            return None;
+        }
+        let note = "only the chosen group is copied, so the new log cannot replace the source";
+        Some(LeftOut { count, note: note.to_owned() })
+    }
+
+    /// The tables that look like the table of the only log. `chosen_table` is that table, if the operator
+    /// has named it. Only the application knows whether they are groups.
+    pub(super) fn tables(
+        fs: &dyn Fs,
+        source: &dyn Store,
+        chosen_table: Option<&str>,
+    ) -> Option<LeftOut> {
+        let mut others = Vec::from_iter(source.other_contents().into_iter().map(|(name, _)| name));
+        let (table, pattern) = if let Some((table, pattern)) = numbered_log(source) {
+            others.retain(|name| group_in(name, &pattern).is_some_and(is_number));
+            (table, pattern)
+        } else {
+            let table = chosen_table?;
+            let [file] = source.files() else { return None };
+            let (prefix, _) = table.rsplit_once(SEPARATORS)?;
+            let pattern = format!("{}{{}}", table.get(..=prefix.len())?);
+            let logs = possible_logs(fs, &file.path);
+            others.retain(|name| group_in(name, &pattern).is_some() && logs.contains(name));
+            (table.to_owned(), pattern)
+        };
+        let count = others.len();
+        if count == 0 {
+            return None;
+        }
+        if count > LISTED_MAX {
+            others.truncate(LISTED_MAX);
+            others.push("...".to_owned());
+        }
+        let note = format!(
+            "only the table {table} becomes a log, and not {}. If each table is a group, the FastLog lacks \
+             the entries and votes of the others: select the log with --redb-group-pattern '{pattern}' instead",
+            others.join(", ")
+        );
+        Some(LeftOut { count, note })
+    }
+}
+
+/// `None` unless the only log of a redb file is in a table with a number in its name, which may be a group.
 pub(super) fn note(source: &dyn Store) -> Option<String> {
+    let (table, pattern) = numbered_log(source)?;
+    Some(format!(
+        "the table {table} becomes a group without a name. An application with many groups \
+         (`open_groups`) will not start on it, and needs a conversion with --redb-group-pattern '{pattern}'"
+    ))
+}
+
+/// See [`RedbPlace::numbered_log`].
+fn numbered_log(source: &dyn Store) -> Option<(String, String)> {
     if source.format() != Format::Redb || source.groups().ok()? != [GroupId::Unnamed] {
         return None;
     }
-    let state = source.state(&GroupId::Unnamed).ok()?;
-    let (table, pattern) = RedbPlace::numbered_log(&state)?;
+    RedbPlace::numbered_log(&source.state(&GroupId::Unnamed).ok()?)
+}
+
+/// The part of the name of a `table` that stands in the place of the `{}` of `pattern`.
+fn group_in<'t>(table: &'t str, pattern: &str) -> Option<&'t str> {
     let (before, after) = pattern.split_once("{}")?;
-    let is_of_group = |name: &String| {
-        let group = name.strip_prefix(before).and_then(|rest| rest.strip_suffix(after));
-        group.is_some_and(|group| group.parse::<u64>().is_ok())
-    };
-    let names = source.other_contents().into_iter().map(|(name, _)| name);
-    let mut others = Vec::from_iter(names.filter(is_of_group).take(LISTED_MAX + 1));
-    if let Some(last) = others.get_mut(LISTED_MAX) {
-        "...".clone_into(last);
-    }
-    let flag = format!("--redb-group-pattern '{pattern}'");
-    if others.is_empty() {
-        return Some(format!(
-            "the table {table} becomes a group without a name. An application with many groups \
-             (`open_groups`) will not start on it, and needs a conversion with {flag}"
-        ));
-    }
-    Some(format!(
-        "only the table {table} becomes a log, and not {}. If each table is a group, the FastLog lacks \
-         the entries and votes of the others: select the log with {flag} instead",
-        others.join(", ")
-    ))
+    table.strip_prefix(before)?.strip_suffix(after)
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<u64>().is_ok()
 }
