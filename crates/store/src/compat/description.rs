@@ -104,6 +104,7 @@ impl From<&Description> for Recognised {
             move_back: view.move_back.as_ref().map(|_| Vec::new()),
             stable_file: None,
             later_log: None,
+            divergence: None,
             may_be_copy: false,
             is_of_application: false,
             stated_id: None,

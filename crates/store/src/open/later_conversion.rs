@@ -21,8 +21,21 @@ use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Finding, Rule, Severity};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
-/// The name of the remedy for two logs of which neither can replace the other.
-const CHOOSE_LOG: &str = "choose-log";
+/// What [`check_old_log`] has found.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct OldLogFinding {
+    /// What is wrong.
+    pub finding: Finding,
+    /// Whether the node has two logs of which neither can replace the other, so that it must not start.
+    pub is_divergence: bool,
+}
+
+impl OldLogFinding {
+    fn note(finding: Finding) -> OldLogFinding {
+        OldLogFinding { finding, is_divergence: false }
+    }
+}
 
 /// Sets [`Recognised::later_log`](crate::servers::Recognised::later_log) if `opened` is a redb log, and a
 /// FastLog that was taken for its unused copy may be ahead of it.
@@ -73,7 +86,8 @@ pub(super) fn note_later_conversion(
             let has_replaced_placeholder = files.as_ref().is_some_and(had_placeholder);
             match succession {
                 Some(Succession::Diverged) => {
-                    put_back = Some(divergence(log, &place.file));
+                    let finding = divergence(log, &place.file);
+                    put_back = Some(OldLogFinding { finding, is_divergence: true });
                     remedy = choose_log();
                 }
                 Some(Succession::FastLogIsOutdated) if !has_replaced_placeholder => continue,
@@ -81,8 +95,10 @@ pub(super) fn note_later_conversion(
                 _ if has_replaced_placeholder => {
                     let may_lose_writes = has_own_writes(store.as_ref(), other.store.as_ref());
                     remedy = if may_lose_writes { choose_log() } else { keep_fastlog(log) };
-                    let found = replaced_placeholder(log, &place.file).with_remedy(remedy.clone());
-                    put_back = put_back.or(Some(found));
+                    let finding =
+                        replaced_placeholder(log, &place.file).with_remedy(remedy.clone());
+                    put_back
+                        .get_or_insert(OldLogFinding { finding, is_divergence: may_lose_writes });
                 }
                 _ => {}
             }
@@ -91,12 +107,21 @@ pub(super) fn note_later_conversion(
         *finding = leftover(&place.file, place.len_bytes, &explanation).with_remedy(remedy);
         description.later_log = Some(place.file.to_path_buf());
     }
-    description.findings.extend(put_back);
+    if let Some(OldLogFinding { finding, is_divergence }) = put_back {
+        if is_divergence {
+            description.divergence = Some(finding.clone());
+        }
+        description.findings.push(finding);
+    }
     Ok(())
 }
 
 /// What is wrong at the path of the log that the FastLog `opened` has replaced. `None` for other formats.
-pub fn check_old_log(fs: &Arc<dyn Fs>, clock: &dyn Clock, opened: &OpenStore) -> Option<Finding> {
+pub fn check_old_log(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    opened: &OpenStore,
+) -> Option<OldLogFinding> {
     let files = Input::from(opened).app_files(fs.as_ref())?;
     let old_log = files.old_log.as_deref()?;
     let is_of_other_node = files.is_detached || files.is_beside_original;
@@ -108,7 +133,7 @@ pub fn check_old_log(fs: &Arc<dyn Fs>, clock: &dyn Clock, opened: &OpenStore) ->
         return None;
     }
     if fs.symlink_metadata(old_log).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-        return had_placeholder(&files).then(|| missing_placeholder(old_log));
+        return had_placeholder(&files).then(|| OldLogFinding::note(missing_placeholder(old_log)));
     }
 
     let fastlog = opened.store.as_ref();
@@ -123,19 +148,17 @@ pub fn check_old_log(fs: &Arc<dyn Fs>, clock: &dyn Clock, opened: &OpenStore) ->
         || (had_placeholder(&files) && files.original.is_none());
     match Succession::of(old.store.as_ref(), fastlog)? {
         Succession::FastLogIsCurrent => None,
-        Succession::FastLogIsOutdated => Some(outdated(&old, &files.fastlog, fastlog)),
-        Succession::Diverged if is_in_node => Some(divergence(old_log, &files.fastlog)),
+        Succession::FastLogIsOutdated => {
+            Some(OldLogFinding::note(outdated(&old, &files.fastlog, fastlog)))
+        }
         Succession::Diverged => {
-            Some(divergence(old_log, &files.fastlog).as_severity(Severity::Info))
+            let mut finding = divergence(old_log, &files.fastlog);
+            if !is_in_node {
+                finding = finding.as_severity(Severity::Info);
+            }
+            Some(OldLogFinding { finding, is_divergence: is_in_node })
         }
     }
-}
-
-/// Whether `finding` says that a redb log and its FastLog each have writes that the other lacks.
-pub fn is_divergence(finding: &Finding) -> bool {
-    let is_choice =
-        matches!(finding.remedy(), Some(Remedy::Procedure(remedy)) if remedy.name == CHOOSE_LOG);
-    is_choice && (finding.code, finding.severity) == (Rule::HARMFUL_START, Severity::Warning)
 }
 
 fn had_placeholder(files: &AppFiles) -> bool {
@@ -219,5 +242,5 @@ fn choose_log() -> Remedy {
         "A sole voter loses the writes that only the other log has, whichever log it keeps",
         "To choose, inspect each log by its path, and move the other log out of the directory",
     ];
-    Remedy::from(Procedure::sentences(CHOOSE_LOG, Loss::OwnCopyOrLaterWrites, steps))
+    Remedy::from(Procedure::sentences("choose-log", Loss::OwnCopyOrLaterWrites, steps))
 }

@@ -90,6 +90,9 @@ pub struct Recognised {
     pub(crate) stable_file: Option<PathBuf>,
     /// Another log in the directory that may have later writes. It is known once the store is open.
     pub(crate) later_log: Option<PathBuf>,
+    /// The one of the `findings` which says that neither this log nor that other log can replace the other.
+    #[doc(hidden)]
+    pub divergence: Option<Finding>,
     /// Whether the placeholder leads to a missing FastLog, of which this may be an older copy.
     pub(crate) may_be_copy: bool,
     /// See [`Recognised::is_of_application`]. It is known once the store is open.
@@ -182,6 +185,7 @@ impl Recognised {
             move_back: None,
             stable_file: None,
             later_log: None,
+            divergence: None,
             may_be_copy: false,
             is_of_application: false,
             stated_id: None,

@@ -8,9 +8,7 @@ use crate::model::{AppendInstant, Finding, IndexRange, LogIndex};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
 use crate::state_store::LiveCopy;
-use crate::store::open::{
-    Opener, check_missing_fastlog, check_old_log, is_divergence, snapshot_folders,
-};
+use crate::store::open::{Opener, check_missing_fastlog, check_old_log, snapshot_folders};
 use crate::store::servers::Advisor;
 use crate::store::{Found, Input, Level, OpenError, OpenStore};
 use crate::verify::{
@@ -43,15 +41,25 @@ impl Check<'_> {
             outcome.add([finding].into_iter().collect());
         }
 
+        let mut divergence = opened.description.divergence.clone();
         if location.is_real_disk() && !request.open.alone {
-            outcome.add(check_old_log(self.fs, self.clock, &opened).into_iter().collect());
+            if let Some(found) = check_old_log(self.fs, self.clock, &opened) {
+                if found.is_divergence {
+                    divergence = Some(found.finding.clone());
+                }
+                outcome.add([found.finding].into_iter().collect());
+            }
             outcome.add(check_missing_fastlog(self.fs, self.clock, &opened).into_iter().collect());
         }
 
         report.start = self.predict_start(source, &node, location);
         // A known server opens one of the two logs in any case.
         let has_server = report.start.as_ref().is_some_and(|start| start.server.is_some());
-        let divergence = outcome.findings.iter().find(|finding| is_divergence(finding));
+        // The copy among the findings also has the advice for this node.
+        let divergence = divergence.and_then(|found| {
+            let mut findings = outcome.findings.iter();
+            findings.find(|finding| finding.code == found.code && finding.place == found.place)
+        });
         if let Some(finding) = divergence.filter(|_| location.is_real_disk() && !has_server) {
             report.start = Some(Start::prevented_by(finding, None));
         }

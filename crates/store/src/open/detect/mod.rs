@@ -294,6 +294,7 @@ fn describe(
         move_back: None,
         stable_file,
         later_log: None,
+        divergence: None,
         may_be_copy: false,
         is_of_application: false,
         stated_id,
