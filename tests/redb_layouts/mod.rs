@@ -11,6 +11,7 @@ mod groups;
 mod hints;
 mod layout_files;
 mod lifecycle;
+mod lost_start;
 mod other_formats;
 mod own_store;
 mod program;

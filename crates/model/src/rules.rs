@@ -97,6 +97,10 @@ pub trait OwnRecords: Debug + Sync + RefUnwindSafe {
     /// Whether the application may have compacted its log up to this index without a new snapshot record.
     fn may_outrun_snapshot(&self, before_first: LogIndex) -> bool;
 
+    /// The last purged index according to a record whose meaning is certain, if the log begins later
+    /// than that record says.
+    fn mark_before_gap(&self) -> Option<LogIndex>;
+
     /// Why the application may not need the entries that are missing up to this index.
     fn explain(&self, last_missing: LogIndex) -> Option<Explanation>;
 }
@@ -341,6 +345,9 @@ impl<'s> Checker<'s> {
     fn check_first(&self, head: &EntryHead, findings: &mut Findings) {
         if let Some(purged) = self.state.compacted {
             self.check_purge_record(purged, head, findings);
+        } else if let Some(purged) = self.own_records.and_then(OwnRecords::mark_before_gap) {
+            self.report_missing(purged, head, findings);
+            return;
         }
         let purge_mark = self.surroundings.purge_mark;
         let before = head.index.previous();

@@ -12,7 +12,7 @@ use crate::ui::report::status::Status;
 use crate::ui::report::stream::short_time;
 use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, StoreVerdict, causes, words};
-use crate::verify::{Answer, Start};
+use crate::verify::{Answer, Report, Start};
 
 /// The scope of a verdict on an application's node.
 pub const STATE_UNCHECKED: &str = "the application's state is not checked";
@@ -62,6 +62,20 @@ pub fn outlook(assessment: &Assessment) -> Option<String> {
         }
         _ => start::prediction(start),
     })
+}
+
+/// The limit of a verdict on logs that begin later than any of their records says.
+fn unchecked_compaction(report: &Report) -> Option<String> {
+    let entries = match report.unexplained_starts[..] {
+        [] => return None,
+        [first] if report.groups.len() == 1 => {
+            format!("entries before {}", words::grouped(first.0))
+        }
+        ref starts => {
+            format!("earlier entries of {}", words::count(starts.len() as u64, "group", "groups"))
+        }
+    };
+    Some(format!("{entries} may be compacted or lost"))
 }
 
 /// Whether `start` says more than that the application is unknown.
@@ -138,6 +152,7 @@ impl<'d> Diagnosis<'d> {
         if self.verdict.level == "quick" {
             facts.push("quick check only".to_owned());
         }
+        facts.extend(unchecked_compaction(&self.assessment.report));
         if self.assessment.report.is_state_unchecked {
             facts.push(STATE_UNCHECKED.to_owned());
         }

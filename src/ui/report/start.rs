@@ -33,6 +33,9 @@ pub(crate) struct VerdictWithStart {
     /// Present if the log is that of an application whose state raftlog has not checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     state_unchecked: bool,
+    /// Present if no record shows whether the entries before the first one were compacted or lost.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    compaction_unchecked: bool,
     /// What can be done. `repair --in-place` carries out the first option.
     options: Vec<WordedOption>,
     /// Only for a data directory: whether its server will start with all its data.
@@ -140,6 +143,7 @@ impl VerdictWithStart {
             cause: cause.as_ref().map(|it| it.code),
             voters: voters.as_str(),
             state_unchecked: report.is_state_unchecked,
+            compaction_unchecked: !report.unexplained_starts.is_empty(),
             options: options.in_json(),
             backup: None,
             start: report.start.clone().map(|value| Advised { remedy: options.remedy(), value }),

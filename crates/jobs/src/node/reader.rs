@@ -20,7 +20,7 @@ use crate::node::{
 use crate::rules::PurgeMark;
 use crate::rules::{Checker, Surroundings};
 use crate::store::Store;
-use crate::store::embedded::Boundaries;
+use crate::store::embedded::{Boundaries, ConfirmedMarks};
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
@@ -205,6 +205,8 @@ pub(crate) struct Reader<'s> {
     unread: Unread,
     /// See [`Boundaries::table_among`].
     boundary_table: Option<String>,
+    /// Read from all groups when the first group needs them.
+    confirmed_marks: Option<ConfirmedMarks>,
     /// Whether the log is only copied, so that it need not be one on which a node can run.
     is_for_copy: bool,
 }
@@ -282,6 +284,7 @@ impl<'s> Reader<'s> {
             boundary_table: Boundaries::table_among(
                 store.unsplit().unwrap_or(store).other_contents(),
             ),
+            confirmed_marks: None,
             is_for_copy,
             source,
             check_stats,
@@ -355,10 +358,20 @@ impl<'s> Reader<'s> {
             surroundings.membership_in_snapshot = true;
         }
         let unsplit_state = store.unsplit().and_then(|whole| whole.state(&group).ok());
-        let own_records = Boundaries::of(
+        let mut own_records = Boundaries::of(
             unsplit_state.as_ref().unwrap_or(&state),
             self.boundary_table.as_deref(),
         );
+        // In a FastLog, the records from redb may be older than the log.
+        if let Some(records) = &mut own_records
+            && store.format() == Format::Redb
+            && records.unexplained_start().is_some()
+        {
+            let whole = store.unsplit().unwrap_or(store);
+            records.confirm_mark(
+                self.confirmed_marks.get_or_insert_with(|| ConfirmedMarks::of(whole)),
+            );
+        }
         let checker = Checker::new(&group, &state, surroundings)
             .with_own_records(own_records.as_ref())
             .for_dialect(memberships.dialect)

@@ -32,6 +32,9 @@ pub struct Report {
     pub start: Option<Start>,
     /// Whether the log is that of an application whose state raftlog has not checked.
     pub is_state_unchecked: bool,
+    /// The first index of each log of an application whose earlier entries may be compacted or lost.
+    #[doc(hidden)]
+    pub unexplained_starts: Vec<crate::model::LogIndex>,
     /// Whether the log is read with a layout that is a guess, does not fit, or lacks the vote.
     #[doc(hidden)]
     pub has_unconfirmed_layout: bool,

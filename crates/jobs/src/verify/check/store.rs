@@ -8,6 +8,7 @@ use crate::model::{AppendInstant, Finding, IndexRange, LogIndex};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
 use crate::state_store::LiveCopy;
+use crate::store::embedded::Boundaries;
 use crate::store::open::{Opener, check_missing_fastlog, check_old_log, snapshot_folders};
 use crate::store::servers::Advisor;
 use crate::store::{Found, Input, Level, OpenError, OpenStore};
@@ -145,6 +146,9 @@ impl Check<'_> {
         let fs = self.fs.as_ref();
         report.groups = source.store.groups().unwrap_or_default();
         report.has_unconfirmed_layout = source.store.unread().needs_layout();
+        if source.description.is_of_application() {
+            report.unexplained_starts = node.logs.iter().filter_map(unexplained_start).collect();
+        }
         report.saving = compact::saving_of(fs, source);
         if self.request.with_sizes {
             report.sizes = Some(sizes(fs, source, &node.logs));
@@ -160,6 +164,13 @@ fn check_access(fs: &dyn Fs, source: Input<'_>, outcome: &mut Outcome, node: &mu
     Advisor::of(source.description).advise(&mut finding);
     outcome.add([finding.clone()].into_iter().collect());
     node.broken.push(finding);
+}
+
+fn unexplained_start(log: &Log) -> Option<LogIndex> {
+    if log.is_damaged {
+        return None;
+    }
+    Boundaries::of(&log.state, None)?.unexplained_start()
 }
 
 fn sizes(fs: &dyn Fs, source: Input<'_>, logs: &[Log]) -> Sizes {

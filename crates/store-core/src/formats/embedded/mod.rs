@@ -8,6 +8,7 @@
 //! FastLog as the program would hold it in redb.
 
 mod anchor_stamp;
+mod confirmed_marks;
 mod empty_tables;
 mod forecast;
 mod gaps;
@@ -33,6 +34,8 @@ pub use crate::formats::redb::note::KeyNote;
 #[doc(hidden)]
 pub use anchor_stamp::{AnchorStamp, has_copied_times};
 #[doc(hidden)]
+pub use confirmed_marks::ConfirmedMarks;
+#[doc(hidden)]
 pub use empty_tables::adopt_empty_tables;
 #[doc(hidden)]
 pub use forecast::Forecast;
@@ -46,7 +49,6 @@ pub use marks::{Marks, RustLibrary};
 pub use members::{EntryForm, PurgedMembership, StoredConfState};
 #[doc(hidden)]
 pub use node_record::{NodeRecord, StoreKind, last_index};
-#[doc(hidden)]
 pub use own_records::{Boundaries, is_interpreted};
 #[doc(hidden)]
 pub use places::RedbPlace;

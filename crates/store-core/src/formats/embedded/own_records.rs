@@ -2,7 +2,7 @@
 //! snapshot by changing one record, and leave its older entries in the table.
 
 use crate::codec::{Flavor, ValueCodec};
-use crate::formats::embedded::{GroupLayout, Marks, Record, RustLibrary};
+use crate::formats::embedded::{ConfirmedMarks, GroupLayout, Marks, Record, RustLibrary};
 use crate::formats::redb::described::{Number, RecordedLayout, holds_number};
 use crate::formats::redb::words::{Topic, Words, boundary_of};
 use raftlog_model::rules::{Explanation, OwnRecords};
@@ -16,6 +16,8 @@ pub struct Boundaries<'s> {
     is_raft_rs: bool,
     /// A table outside the log that may have such a record.
     table: Option<String>,
+    /// See [`OwnRecords::mark_before_gap`].
+    mark_before_gap: Option<LogIndex>,
 }
 
 #[derive(Debug)]
@@ -95,13 +97,43 @@ impl<'s> Boundaries<'s> {
     /// `None` unless this is an application's log. `table` is the result of [`Boundaries::table_among`].
     pub fn of(state: &'s LogState, table: Option<&str>) -> Option<Boundaries<'s>> {
         let is_raft_rs = Marks::of(state)?.library() == Some(RustLibrary::RaftRs);
-        let mut boundaries = Boundaries { state, records: Vec::new(), is_raft_rs, table: None };
+        let mut boundaries = Boundaries {
+            state,
+            records: Vec::new(),
+            is_raft_rs,
+            table: None,
+            mark_before_gap: None,
+        };
         // An adapter does not read the application's own records.
         if is_interpreted(state) {
             boundaries.records = Boundary::all_in(&state.stable);
             boundaries.table = table.filter(|_| is_raft_rs).map(str::to_owned);
         }
         Some(boundaries)
+    }
+
+    /// The first index of the log, if no record shows that the earlier entries were compacted. An
+    /// application need not record that, so these entries may be either compacted or lost.
+    pub fn unexplained_start(&self) -> Option<LogIndex> {
+        let state = self.state;
+        let first = state.bounds?.first();
+        let before = first.previous().filter(|before| before.0 > 0)?;
+        let decoded = [state.compacted, state.snapshot_id()];
+        if decoded.iter().flatten().any(|id| id.index >= before) {
+            return None;
+        }
+        let by_layout = RecordedLayout::of(state).and_then(|layout| layout.covered(&state.stable));
+        let is_in_record =
+            |index| self.explain(index).is_some_and(|found| found.severity == Severity::Info);
+        // Some stores keep the last entry of their snapshot.
+        let is_explained = by_layout >= Some(before) || is_in_record(before) || is_in_record(first);
+        if is_explained { None } else { Some(first) }
+    }
+
+    /// For a log with an [unexplained start](Boundaries::unexplained_start): adds what the other groups
+    /// or the layout show about its purge mark.
+    pub fn confirm_mark(&mut self, marks: &ConfirmedMarks) {
+        self.mark_before_gap = marks.mark_before_gap(self.state);
     }
 
     /// Whether the rules of Raft already use the value of this record.
@@ -125,6 +157,10 @@ impl OwnRecords for Boundaries<'_> {
             record.holds(before_first.0) || record.holds(before_first.0.saturating_add(1))
         };
         self.is_raft_rs && (starts.is_empty() || starts.iter().any(agrees))
+    }
+
+    fn mark_before_gap(&self) -> Option<LogIndex> {
+        self.mark_before_gap
     }
 
     fn explain(&self, last_missing: LogIndex) -> Option<Explanation> {

@@ -125,6 +125,12 @@ pub fn read_purge_record(bytes: &[u8], state: &LogState) -> Option<LogId> {
     readings.find(|id| agreement(id.index, Some(id.term), log) == Agreement::Confirmed)
 }
 
+/// The entry in `bytes` in each encoding that can read them, with a number for that encoding.
+pub(super) fn readings_of(bytes: &[u8]) -> impl Iterator<Item = (usize, LogId)> {
+    let encodings = Encoding::all().into_iter().enumerate();
+    encodings.filter_map(|(number, encoding)| Some((number, encoding.read(bytes)?)))
+}
+
 /// The purge mark that a store would write for [`MarkExample::ID`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkExample {

@@ -44,6 +44,11 @@ impl RecordedLayout {
         marked.max(before_first).map(LogIndex)
     }
 
+    /// The index in the purge mark, even if its term is not known.
+    pub(in crate::formats) fn purged_index(&self, stable: &StableMap) -> Option<LogIndex> {
+        Records { description: self, stable }.number(Role::Purged).map(LogIndex)
+    }
+
     /// Whether no purge is recorded. If the layout has no place for the mark, that is known only if it
     /// explains every row of the file.
     pub(in crate::formats) fn lacks_purge_mark(
