@@ -189,20 +189,31 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
             Step::both("without it, go back to the old files", context.on_path("revert")),
             elsewhere,
         ]),
-        gate::Error::NotContinued { number, .. } => Failure::new(Kind::Loss, message).hints([
-            elsewhere,
-            Step::both(
+        gate::Error::NotContinued { number, groups, .. } => {
+            let revert = Step::both(
                 "if the node is missing data, go back to the old files",
                 format!("{} --change {number}", context.on_path("revert")),
-            ),
-            step_to_accept(Losses::ENTRIES, &context),
-        ]),
+            );
+            Failure::new(Kind::Loss, message)
+                .hints([elsewhere, revert])
+                .hints(step_for_removed(&groups))
+                .hints([step_to_accept(Losses::ENTRIES, &context)])
+        }
         gate::Error::OnlySnapshot { .. } => Failure::new(Kind::Loss, message).hints([
             Step::say("start the application, check that it has its data, and repeat this command after it has written further entries"),
             elsewhere,
             step_to_accept(Losses::ENTRIES, &context),
         ]),
         other => refusal(other, &context),
+    })
+}
+
+fn step_for_removed(groups: &[GroupId]) -> Option<Step> {
+    groups.iter().any(|group| group.name().is_some()).then(|| {
+        Step::say(
+            "the files do not show whether the application has removed these groups. If it has, it no longer \
+             needs their old entries",
+        )
     })
 }
 

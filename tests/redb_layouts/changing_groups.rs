@@ -345,13 +345,11 @@ fn a_group_that_is_missing_without_a_removal_blocks_discard() {
     }
 }
 
-#[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_removal_is_known_after_a_purge_has_deleted_the_name_of_the_group() {
-    let case = converted(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata));
-    let builder = builder(&case).options(|options| options.segment_bytes = Some(16 << 10));
+/// Removes a group, and writes to group 1 until a purge has deleted the name of the removed group.
+fn remove_and_purge(case: &Case, name: &str) {
+    let builder = builder(case).options(|options| options.segment_bytes = Some(16 << 10));
     let groups = builder.open_groups().unwrap();
-    groups.remove("2").unwrap();
+    groups.remove(name).unwrap();
     let log = groups.open("1").unwrap();
     let first_segment = case.path(FASTLOG).join("00000001.seg");
     for index in 44..5000 {
@@ -363,7 +361,66 @@ fn a_removal_is_known_after_a_purge_has_deleted_the_name_of_the_group() {
     }
     groups.close().unwrap();
     assert!(!first_segment.exists());
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_removal_is_known_after_a_purge_has_deleted_the_name_of_the_group() {
+    let case = converted(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata));
+    remove_and_purge(&case, "2");
     assert_eq!(case.report(0, "discard n")["result"]["removed_groups"], json!(["2"]));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_nameless_removal_in_a_partial_copy_is_no_excuse() {
+    let case = converted(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata));
+    case.raftlog(0, &format!("migrate {FASTLOG} part --to fastlog --group 1"));
+    case.run(0, &format!("rm -r {FASTLOG} && mv part {FASTLOG}"));
+    // The new group gets the number that group 2 had.
+    let groups = builder(&case).open_groups().unwrap();
+    split_off(&groups, 3);
+    groups.close().unwrap();
+    remove_and_purge(&case, "3");
+    case.says("discard n", 12, &["group 2"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_group_that_redb_lacks_after_a_rollback_blocks_discard() {
+    let without_entries = || History::after(Some(3), (9, 7), 0);
+    for grouping in GROUPINGS {
+        let store = store(grouping, MarkEncoding::Metadata);
+        let case = node(&store, &[aged(1), aged(2), without_entries()]);
+        case.raftlog(0, CONVERT);
+        case.raftlog(0, ROLL_BACK);
+        case.raftlog(0, "discard n --dry-run");
+        for (left, lost) in
+            [([aged(1), without_entries()], "group 2"), ([aged(1), aged(2)], "group 3")]
+        {
+            fs::remove_file(case.path("n/raft.redb")).unwrap();
+            store.files(&left).contents.write(&case.path("n/raft.redb"));
+            case.says("discard n", 12, &[lost]);
+        }
+        case.raftlog(0, "discard n --allow-loss entries");
+    }
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_only_group_that_a_rollback_leaves_is_known_by_its_name() {
+    for grouping in GROUPINGS {
+        let store = store(grouping, MarkEncoding::Metadata);
+        let case = converted(&store);
+        builder(&case).open_groups().unwrap().remove("1").unwrap();
+        assert_rolls_back(&case, 0, &store, &[aged(2)]);
+        assert_eq!(case.report(0, "discard n --dry-run")["result"]["removed_groups"], json!(["1"]));
+
+        // Another group with the same entries does not continue it.
+        fs::remove_file(case.path("n/raft.redb")).unwrap();
+        store.files(&[aged(3)]).contents.write(&case.path("n/raft.redb"));
+        case.says("discard n", 12, &["group 2"]);
+    }
 }
 
 const REWRITE: &str = "migrate n --to fastlog --in-place --durability mid";

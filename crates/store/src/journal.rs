@@ -210,6 +210,9 @@ pub struct Journal {
     /// The layout of the node's redb log, which the FastLog or the backup of this change has recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redb_layout: Option<ConfirmedLayout>,
+    /// The id of the node's FastLog after the change. Releases up to 0.8.0 did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fastlog_id: Option<String>,
 }
 
 impl Journal {

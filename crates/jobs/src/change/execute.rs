@@ -132,6 +132,7 @@ impl Lease<'_> {
             needs_leader: Some(change.needs_leader),
             position: change.position.clone(),
             redb_layout: change.redb_layout.clone(),
+            fastlog_id: change.fastlog_id.clone(),
             untouched: Some(untouched.cloned().map(JournalPath).collect()),
             ..Journal::default()
         };

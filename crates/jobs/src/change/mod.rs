@@ -111,6 +111,8 @@ pub struct Change {
     pub(crate) replaces_other_file: bool,
     /// See [`Journal::redb_layout`](crate::store::journal::Journal::redb_layout).
     pub(crate) redb_layout: Option<ConfirmedLayout>,
+    /// See [`Journal::fastlog_id`](crate::store::journal::Journal::fastlog_id).
+    pub(crate) fastlog_id: Option<String>,
 }
 
 /// Where the new files of a change come from. That decides how they are compared with the node.

@@ -283,7 +283,8 @@ impl Gate<'_> {
             }
             judged.is_cure = report.start.as_ref().is_some_and(|it| it.answer == Answer::Yes);
             judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
-
+            judged.change.fastlog_id =
+                report.description().and_then(|log| removals::fastlog_id(preview.fs.as_ref(), log));
             judged.change.ends = report.node.as_ref().map(undo::ends).unwrap_or_default();
             judged.logs_at_risk.clone_from(&before.paths);
             if change.lineage == Lineage::Derived {

@@ -1,7 +1,8 @@
 //! Tells a group that the application has removed from one that the node has lost.
 //!
 //! A FastLog never uses the number of a group twice, so a number without a group shows a removal. A
-//! conversion or a rewrite numbers the groups from 1, in the order of its source.
+//! conversion or a rewrite numbers the groups from 1, in the order of its source. Other formats
+//! record no removal, so a group that they lack may be lost.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,15 +11,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::fastlog::LogView;
-use crate::fastlog::format::{Anchor, Op, Records};
+use crate::fastlog::format::{ANCHOR_FILE, Anchor, Op, PAGE_BYTES, Records, SECTOR_BYTES};
 use crate::model::{GroupId, Place};
 use crate::node::logs::ReadLog;
-use crate::store::Format;
 use crate::store::journal::{GroupEnd, Recorded};
+use crate::store::{Format, Recognised};
 use crate::vfs::{Fs, OpenMode, Vfs, read_exact_at};
-
-/// The file system dates a FastLog, and its clock may be ahead of the one that dates a change.
-const CLOCK_SKEW_S: u64 = 60;
 
 type Numbers = BTreeMap<GroupId, u64>;
 
@@ -62,7 +60,7 @@ impl Numbering {
     }
 
     /// Those of the `earlier` groups whose own number was removed. Some may have returned with a new number.
-    /// `is_from_change` says that no unrecorded copy, which may have left groups out, has replaced the log.
+    /// `is_from_change` says that the change has written this log. A later copy may have left groups out.
     fn removed(&self, earlier: &Numbers, is_from_change: bool) -> Vec<GroupId> {
         let last = earlier.values().copied().max().unwrap_or_default();
         let fits = |(group, number): (&GroupId, &u64)| {
@@ -98,7 +96,6 @@ fn read_naming(fs: &dyn Fs, place: &Place) -> Option<(GroupId, u64)> {
 pub(super) struct KnownFastLog {
     fs: Arc<dyn Fs>,
     dir: PathBuf,
-    groups: BTreeSet<GroupId>,
     /// This takes another pass over the files, and most nodes never need it.
     numbering: OnceCell<Option<Numbering>>,
 }
@@ -112,7 +109,6 @@ impl KnownFastLog {
         Some(KnownFastLog {
             fs: Arc::clone(fs),
             dir: log.store().to_owned(),
-            groups: log.node.logs.iter().map(|log| log.group.clone()).collect(),
             numbering: OnceCell::new(),
         })
     }
@@ -144,12 +140,11 @@ impl GroupHistory {
     ) {
         let positions: Numbers = groups.iter().cloned().zip(1..).collect();
         let old = old.and_then(KnownFastLog::numbering);
-        let latest_unix_s = change.journal.unix_s.saturating_add(CLOCK_SKEW_S);
         for later in self.fastlogs.iter().filter_map(KnownFastLog::numbering) {
-            let created_unix_s = later.anchor.created_unix_ms / 1000;
+            let is_from_change = change.journal.fastlog_id == Some(id_of(&later.anchor));
             let mut removed = match old.filter(|old| old.anchor.uid == later.anchor.uid) {
                 Some(same_log) => later.removed(&same_log.present, true),
-                None => later.removed(&positions, created_unix_s <= latest_unix_s),
+                None => later.removed(&positions, is_from_change),
             };
             // The number of a group that the change has left out belongs to another group.
             if let Some(ends) =
@@ -160,20 +155,25 @@ impl GroupHistory {
             self.removed.extend(removed);
         }
     }
-
-    /// Whether `group` was still there when the node last left FastLog, if it has ever used FastLog.
-    pub fn has_outlasted_fastlogs(&self, group: &GroupId) -> bool {
-        self.fastlogs.iter().all(|log| log.groups.contains(group))
-    }
 }
 
 pub(super) fn group_of(end: &GroupEnd) -> GroupId {
     end.group.as_deref().map_or(GroupId::Unnamed, GroupId::named)
 }
 
-/// Whether only the application can have taken a group out of this intact log. A redb file records no
-/// removal, but its checksums cover the list of its tables. A directory may have lost a file.
-pub(super) fn cannot_lose_a_group(log: &ReadLog) -> bool {
-    let [file] = log.opened.store.files() else { return false };
-    log.format() == Format::Redb && file.path == log.opened.description.store
+fn id_of(anchor: &Anchor) -> String {
+    format!("{:032x}", u128::from_be_bytes(anchor.uid.0))
+}
+
+/// Tells the FastLog `log` from any conversion of it, but not from a copy of its files.
+pub(super) fn fastlog_id(fs: &dyn Fs, log: &Recognised) -> Option<String> {
+    if log.format != Format::FastLog {
+        return None;
+    }
+    let file = fs.open(&log.store.join(ANCHOR_FILE), OpenMode::Read).ok()?;
+    (0..2).find_map(|slot| {
+        let mut sector = [0; SECTOR_BYTES];
+        read_exact_at(file.as_ref(), slot * PAGE_BYTES, &mut sector).ok()?;
+        Some(id_of(&Anchor::decode(&sector, slot).ok()?))
+    })
 }

@@ -12,7 +12,7 @@ use crate::gate::loss::{by_group, has_reliable_extent};
 use crate::store::redb::described::ConfirmedLayout;
 
 use crate::gate::overlap::Overlap;
-use crate::gate::removals::{GroupHistory, KnownFastLog, cannot_lose_a_group, group_of};
+use crate::gate::removals::{GroupHistory, KnownFastLog, group_of};
 use crate::gate::{Error, Forgone, Gate, Judged, later_state};
 use crate::live;
 use crate::model::change::Losses;
@@ -24,10 +24,10 @@ use crate::source::{NamedSource, Running};
 use crate::state_store;
 use crate::store::embedded::{Instructions, WayBack};
 use crate::store::journal::{GroupEnd, Recorded, Status, resolved};
-use crate::store::open::app_files::schema_of_source;
+use crate::store::open::app_files::{group_pattern_in, schema_of_source};
 use crate::store::open::kept_log;
 use crate::store::redb::other_tables::StateFile;
-use crate::store::{Format, Level, OpenOptions, OpenStore, SinkOptions, StoreError};
+use crate::store::{Format, Level, OpenOptions, OpenStore, RedbSchema, SinkOptions, StoreError};
 use crate::verify::{self, Problem, Report};
 use crate::vfs::Fs;
 
@@ -365,7 +365,7 @@ impl Gate<'_> {
                 && !change.journal.is_conversion()
                 && node.undoing(change).is_none();
             if !has_accepted_loss {
-                let current = (later_fs.as_ref(), later.furthest());
+                let current = (&later_fs, later.furthest());
                 self.require_continuation(node, change, current, &mut history, observer)?;
                 continue;
             }
@@ -465,12 +465,35 @@ impl Gate<'_> {
         Ok(self.read_alone(path, observer)?.read.pop())
     }
 
+    /// A single table of entries does not show which part of its name is that of a group. If `current` is such a
+    /// redb log, this reads it again with the table names of the `old` log.
+    fn read_with_group_name(
+        &self,
+        old: &ReadLog,
+        (fs, current): (&Arc<dyn Fs>, &ReadLog),
+        observer: &mut dyn Observer,
+    ) -> Result<Option<ReadLog>, StoreError> {
+        let is_nameless = |log: &ReadLog| log.node.log(&GroupId::Unnamed).is_some();
+        if current.format() != Format::Redb || !is_nameless(current) || is_nameless(old) {
+            return Ok(None);
+        }
+        let group_pattern = old.node.logs.iter().find_map(|log| group_pattern_in(&log.state));
+        if group_pattern.is_none() {
+            return Ok(None);
+        }
+        let open = &OpenOptions {
+            redb: RedbSchema { group_pattern, ..RedbSchema::default() },
+            ..self.open.clone()
+        };
+        Ok(Gate { fs, open, ..*self }.read_alone(current.store(), observer)?.read.pop())
+    }
+
     /// Fails unless `current` continues each group that `change` has replaced, or the application has removed it.
     fn require_continuation(
         &self,
         node: &Node,
         change: &Recorded,
-        (current_fs, current): (&dyn Fs, Option<&ReadLog>),
+        (current_fs, current): (&Arc<dyn Fs>, Option<&ReadLog>),
         history: &mut GroupHistory,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
@@ -478,15 +501,25 @@ impl Gate<'_> {
             let old = self.read_predecessor(&kept.kept, current, observer)?;
             let Some(old) = old.filter(|it| has_reliable_extent(&it.node)) else { continue };
             let Some(current) = current else { return Err(not_continued(change, Vec::new())) };
+            let with_name = self.read_with_group_name(&old, (current_fs, current), observer)?;
+            let current = with_name.as_ref().unwrap_or(current);
             let by_group = by_group(&current.node);
             let mut ended = Vec::new();
-            let mut continues_any = false;
-            for log in old.node.logs.iter().filter(|log| log.last.is_some()) {
-                match by_group.get(&log.group) {
-                    Some(new) if is_continued((&old, log), (current, new), observer)? => {
-                        continues_any = true;
+            for log in &old.node.logs {
+                let has_ended = match by_group.get(&log.group) {
+                    Some(_) if log.last.is_none() => false,
+                    Some(new) => !is_continued((&old, log), (current, new), observer)?,
+                    None if log.last.is_some() => true,
+                    // The group has its data in a snapshot or in the state machine, unless that was given up.
+                    None => {
+                        old.node.application.is_some()
+                            && log.group.name().is_some()
+                            && log.recency().is_some()
+                            && !change.journal.loses_entries
                     }
-                    _ => ended.push(log.group.clone()),
+                };
+                if has_ended {
+                    ended.push(log.group.clone());
                 }
             }
             let old_fastlog = KnownFastLog::of(self.fs, &old);
@@ -495,19 +528,12 @@ impl Gate<'_> {
                 history.find_removals(change, &groups, old_fastlog.as_ref());
             }
             ended.retain(|group| !history.removed.contains(group));
-            if continues_any && !change.journal.loses_entries && cannot_lose_a_group(current) {
-                ended.retain(|group| {
-                    by_group.contains_key(group)
-                        || group.name().is_none()
-                        || !history.has_outlasted_fastlogs(group)
-                });
-            }
             if !ended.is_empty() {
                 return Err(not_continued(change, ended));
             }
-            require_snapshots(change, &old, (current_fs, current))?;
-            let named = old.node.logs.iter().map(|log| &log.group).filter(|id| id.name().is_some());
-            history.gone.extend(named.filter(|group| !by_group.contains_key(group)).cloned());
+            require_snapshots(change, &old, (current_fs.as_ref(), current))?;
+            let removed = groups.into_iter().filter(|group| history.removed.contains(group));
+            history.gone.extend(removed.filter(|group| !by_group.contains_key(group)));
             history.fastlogs.extend(old_fastlog);
         }
         Ok(())

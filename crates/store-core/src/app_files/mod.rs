@@ -25,7 +25,7 @@ use crate::new_store::placeholder::Placeholder;
 use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 
-pub use old_state::{OldState, Resemblance, schema_of_source};
+pub use old_state::{OldState, Resemblance, group_pattern_in, schema_of_source};
 pub use state::{
     SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb,
     kind_of_store, purged_up_to, states_of, why_outdated,

@@ -11,6 +11,7 @@ use crate::codec::ValueCodec;
 use crate::formats::embedded::StoreKind;
 use crate::formats::redb::RedbStore;
 use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{Progress, RedbFile, Split};
 use raftlog_model::{GroupId, LogState};
 use raftlog_vfs::Fs;
@@ -39,6 +40,13 @@ pub struct OldState {
 pub fn schema_of_source(log: &dyn Store) -> Option<RedbSchema> {
     let first = log.state(log.groups().ok()?.first()?).ok()?;
     RecordedLayout::of(&first).map(|layout| layout.as_schema())
+}
+
+/// The names of the redb tables with the entries, if a group with this `state` has or had a table of its own.
+#[doc(hidden)]
+pub fn group_pattern_in(state: &LogState) -> Option<String> {
+    let names = RedbNote::read(&state.note).layout?.logs.names;
+    names.around.is_some().then(|| names.pattern())
 }
 
 /// `None` if the contents of a file keep it from being read, so that it proves nothing.
