@@ -9,11 +9,13 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 
+use crate::assess::COMPARE_GROUPS;
 use crate::backup::{self, Manifest, Part, Provenance, Restoration, RestoreOptions, RestoreResult};
 use crate::change::Grant;
 use crate::commands::backup::{failure_of, verify_command};
 use crate::model::Order;
 use crate::store::open::recognise;
+use crate::store::servers::libraries::new_id_by_format;
 use crate::store::{Owner, unused_name};
 use crate::ui::destination::{
     archives_in, refuse_false_promise_of_log, refuse_standard_output, source_in_dated_name,
@@ -175,6 +177,10 @@ fn restore_archive(
     // The text has this warning in its report.
     if session.flags.output.is_json() {
         answer.next.steps([Step::say(archive::OLD_COPY)]);
+    }
+    let has_named_groups = restored.manifest.groups.iter().any(|log| log.group.is_some());
+    if has_named_groups && new_id_by_format(&restored.manifest.format).is_some() {
+        answer.next.steps([Step::say(COMPARE_GROUPS)]);
     }
     answer.result = Some(restored.result);
     answer.findings = restored.findings;

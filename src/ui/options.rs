@@ -79,10 +79,11 @@ impl<'o> Options<'o> {
         if better.iter().any(|it| it.needs.contains(&Need::SoleVoter)) {
             let kept_logs = self.step_to_use_kept_logs().into_iter();
             let rejoin = self.for_unknown_voters(first, &better);
-            return kept_logs.chain(self.step_to_compare_groups(first)).chain(rejoin).collect();
+            return kept_logs.chain(self.step_to_compare_groups()).chain(rejoin).collect();
         }
         let mut steps = self.before_recommended();
-        steps.extend(self.step_to_compare_groups(first));
+        let mut precaution = self.step_to_compare_groups();
+        steps.extend(precaution.take_if(|_| !first.changes_node()));
         // Whoever pastes every command must not end with an option that keeps less.
         let is_safe_to_paste = self.assessment.kept_logs.is_empty()
             && (better.is_empty() || first.kind == Kind::Rebuild);
@@ -101,21 +102,21 @@ impl<'o> Options<'o> {
                 .steps_of(other, Consent::Withheld)
                 .into_iter()
                 .map(|step| if step.command.is_some() { step.for_a_person() } else { step });
-            steps.extend([opening].into_iter().chain(own).map(|it| it.ranked(Rank::Alternative)));
+            let precaution = precaution.take_if(|_| other.kind == Kind::Rejoin);
+            steps.extend(
+                [opening]
+                    .into_iter()
+                    .chain(precaution)
+                    .chain(own)
+                    .map(|it| it.ranked(Rank::Alternative)),
+            );
         }
         steps.extend(self.step_to_salvage(first));
         steps
     }
 
-    /// A rejoin gives up all groups of the node, and each group may live on other nodes.
-    fn step_to_compare_groups(self, first: &Fix) -> Option<Step> {
-        let node = self.assessment.report.node.as_ref()?;
-        (first.kind == Kind::Rejoin && node.has_several_groups()).then(|| {
-            Step::say(
-                "This node may have the only copy of one of its groups, so run `raftlog compare` with all \
-                 nodes before you empty it",
-            )
-        })
+    pub fn step_to_compare_groups(self) -> Option<Step> {
+        self.assessment.precaution_for_groups().map(Step::say)
     }
 
     /// How to read what is left of a log that no known server owns, and that cannot be used any more.
@@ -481,8 +482,12 @@ impl<'o> Options<'o> {
     }
 
     pub fn in_json(self) -> Vec<WordedOption> {
+        let steps_of = |fix: &Fix| {
+            let precaution = self.step_to_compare_groups().filter(|_| fix.kind == Kind::Rejoin);
+            precaution.into_iter().chain(self.steps_of(fix, Consent::Given)).collect()
+        };
         let option = |fix: &Fix| WordedOption {
-            remedy: worded(fix, self.steps_of(fix, Consent::Given)),
+            remedy: worded(fix, steps_of(fix)),
             kind: fix.kind,
             consent: fix.loss.consent.names(),
             needs: fix.needs.clone(),

@@ -313,13 +313,30 @@ fn a_lagging_survivor_with_all_groups_keeps_its_data() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_plan_from_one_node_warns_of_other_groups() {
+fn a_plan_from_one_node_empties_only_lost_nodes() {
     let cautions = ["If another node still has its data", "lived only on lost nodes"];
-    let case = cluster("replica-ids");
-    case.run(0, "mkdir e4 e5");
-    case.says("recover n1", 0, &cautions);
-    case.says("recover n1 e4 e5", 3, &cautions);
-    with_only(&[replicas("g", &[1], &[1, 2, 3], 9)]).says("recover n1", 0, &cautions);
+    let sharded = cluster("replica-ids");
+    sharded.run(0, "mkdir e4 e5");
+    let one_group = with_only(&[replicas("g", &[1], &[1, 2, 3], 9)]);
+    let voters = [1, 2, 3, 4, 5];
+    let alike = with_only(&["g", "h"].map(|group| replicas(group, &[1, 2], &voters, 9)));
+    for (case, nodes, code, first) in [
+        (&sharded, "n1", 0, "n1"),
+        (&sharded, "n1 e4 e5", 3, "n1"),
+        (&one_group, "n1", 0, "n1"),
+        (&alike, "n1 n2", 0, "n1 n2"),
+    ] {
+        let command = format!("recover {nodes}");
+        case.says(&command, code, &cautions);
+        let report = case.report(code, &command);
+        assert_eq!(starts(&report), [first, "empty"], "{nodes}");
+        // The precautions and the backup come first, and the starts last.
+        let steps = report["result"]["steps"].as_array().unwrap();
+        let steps = steps.iter().map(|step| step.as_str().unwrap());
+        let after_backup = Vec::from_iter(steps.skip_while(|step| !step.starts_with("back up")));
+        assert_eq!(after_backup.len(), 4, "{after_backup:?}");
+        assert!(after_backup[1].starts_with("give each lost node"), "{after_backup:?}");
+    }
 
     let printed = Case::at("embedding/members").below("raft-rs/healthy").out("recover n1");
     assert!(!printed.contains("group"), "{printed}");
@@ -370,4 +387,61 @@ fn a_node_from_before_a_group_does_not_start_with_its_lagging_voter() {
     case.says("compare n1 n2 n3", 0, &["cannot rule out that group new", "start only n1 and n3"]);
     case.run(0, "mv n1 a; mv n2 b; mv n3 c");
     case.says("compare a b c", 0, &["cannot rule out that group new", "start only a and c"]);
+}
+
+const COMPARE_FIRST: &str = "`raftlog compare` with all nodes before you empty it";
+
+#[track_caller]
+fn assert_compares_before_rejoin(case: &Case, command: &str, code: i32) {
+    let printed = case.says(command, code, &[COMPARE_FIRST]);
+    let rejoin = printed.find("let the node rejoin");
+    assert!(rejoin.is_none_or(|rejoin| printed.find(COMPARE_FIRST) < Some(rejoin)), "{printed}");
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_whose_groups_are_hidden_is_compared_before_it_rejoins() {
+    let log = "n1/db.redb.fastlog";
+    for damage in [
+        format!("rm {log}/*.seg"),
+        format!("rm -r {log}"),
+        format!(
+            "yes | dd of={log}/00000001.seg bs=512 seek=2 count=200 iflag=fullblock conv=notrunc"
+        ),
+    ] {
+        let case = cluster("healthy");
+        case.run(0, &damage);
+        assert_compares_before_rejoin(&case, "verify n1", 1);
+        assert_compares_before_rejoin(&case, "repair n1 --in-place", REFUSED);
+    }
+    let case = cluster("healthy");
+    case.run(0, "rm n1/state.redb");
+    case.says("verify n1", 3, &["compare all nodes before you empty it"]);
+
+    let case = cluster("redb-tables");
+    case.run(
+        0,
+        "dd if=/dev/zero of=n1/db.redb bs=4096 count=1 conv=notrunc; truncate -s 8192 n2/db.redb",
+    );
+    assert_compares_before_rejoin(&case, "verify n1", 1);
+    assert_compares_before_rejoin(&case, "repair n2 --in-place", 1);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_restored_node_with_several_groups_is_compared_before_it_rejoins() {
+    let restores = ["restore n1.tar copy", "restore n1.tar n1 --in-place"];
+    let back_up = "raftlog backup n1 n1.tar; rm -r n1/*";
+    let case = cluster("healthy");
+    case.run(0, back_up);
+    for restore in restores {
+        case.says(restore, 0, &[COMPARE_FIRST]);
+    }
+    case.raftlog(0, &format!("compare {ALL}"));
+
+    let case = Case::at("embedding/members").below("raft-rs/healthy");
+    case.run(0, back_up);
+    for restore in restores {
+        assert!(!case.out(restore).contains(COMPARE_FIRST));
+    }
 }

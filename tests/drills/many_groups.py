@@ -95,6 +95,8 @@ def start_in_order(cluster: Ranges, steps: list[str]) -> None:
     running: list[int] = []
     for step in starts:
         named = nodes_named_in(step)
+        if more := re.search(r"and (\d) of the empty nodes", step):
+            named += [unnamed.pop() for _ in range(int(more[1]))]
         waves = [[node] for node in named + unnamed] if "one at a time" in step else [named]
         for wave in waves:
             running += wave
@@ -134,6 +136,9 @@ def lose_nodes(cluster: Ranges, count: int) -> bool:
     # A write may be lost only in a group that was named, and only if no survivor had applied it.
     announced = {int(group) for group in result.get("groups_without_quorum", [])}
     without_copy = frozenset(int(group) for group in result.get("groups_without_copy", []))
+    # Every plan announces the loss of the groups that lived only on lost nodes.
+    known = {replica["group"] for node in survivors for replica in replicas[node]}
+    without_copy |= {replica["group"] for node in lost for replica in replicas[node]} - known
     for node in lost:
         for replica in replicas[node]:
             if replica["group"] in announced | without_copy:
@@ -163,6 +168,9 @@ def roll_back(cluster: Ranges, node: int) -> str:
             rollback = "migrate and the layout of another node"
         else:
             raise Failed(f"the rollback of node {node} is refused, although each group has its tables")
+    else:
+        # After a warning, the FastLog may have the only copy of a snapshot.
+        cluster.raftlog(f"discard n{node} --dry-run", (0, REFUSED) if report["exit_code"] == WARNING else (0,))
     cluster.on_fastlog.remove(node)
     if cluster.replicas(node) != before:
         raise Failed(f"the rollback has changed node {node}")
@@ -193,10 +201,13 @@ def trial(root: Path, seed: int) -> list[str]:
 
         restore_older_backup(cluster)
         cluster.work(3)
-        count = draw.choice((1, 2))
+        count = draw.choice((3, 4) if seed % 5 == 4 else (1, 2))
         if not lose_nodes(cluster, count):
             return ["refusals of recover"]
         outcomes = [f"recoveries from the loss of {count} of 5 nodes"]
+        # A node may now be left without any group.
+        if count > 2:
+            return outcomes
 
         rollbacks = [roll_back(cluster, node) for node in NODES]
         cluster.require_all_writes()

@@ -286,7 +286,8 @@ fn remark(path: &Path, what: &str) -> Finding {
 
 fn unusable(path: &Path, what: &str, severity: Severity) -> Finding {
     let rejoin = "Without one, let the node rejoin its cluster under a new id, or restore it from a \
-        backup or from the old files of the conversion";
+        backup or from the old files of the conversion. If the node has several Raft groups, it may have \
+        the only copy of one, so compare all nodes before you empty it";
     remark(path, what).as_severity(severity).with_remedy(find_state(rejoin))
 }
 

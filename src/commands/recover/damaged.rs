@@ -129,6 +129,11 @@ fn carry_out<R>(
             recovery.last_index
         ));
     }
+    if recovery.may_be_sharded {
+        answer.text += &session.out.folded(
+            "  groups without a replica on these nodes are unknown: one that lived only on lost nodes is lost\n",
+        );
+    }
     answer.text += &text(&result.recovery, steps, &[], &[], None, session.out);
     answer.is_plan = !arguments.write;
     answer.exit =

@@ -161,6 +161,7 @@ fn next_steps(
         && !has_better
     {
         steps = vec![Step { say: None, ..backup_step(source) }];
+        steps.extend(options.step_to_compare_groups());
     }
     // Other commands need these flags to find the log in the new store.
     let flags = redb_flags(&repair.told);

@@ -1,5 +1,6 @@
 //! Opens the source of `repair`, and says what to do if it cannot be opened.
 
+use crate::assess::COMPARE_UNKNOWN_GROUPS;
 use crate::commands::repair::Arguments;
 use crate::model::remedy::Remedy;
 use crate::node::watching;
@@ -45,11 +46,14 @@ pub(super) fn failure(session: &Session, arguments: &Arguments, error: OpenError
     let is_hidden = matches!(*error.cause, crate::store::open::Cause::Hidden(..));
     let mut failure = errors::for_store(error, &session.context(path));
     // The usual remedy of damage is this command.
-    if failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))).is_some() {
+    if let Some(advice) = failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))) {
         let tables = is_hidden.then(|| errors::with_each_table(path, &session.context(path)));
         let last_resort =
             Step::say(format!("if nothing can be recovered from this log, {NO_LOG_LEFT}"));
-        failure.hints = tables.into_iter().flatten().chain([last_resort]).collect();
+        // Only a log that belongs to no known server needs a new id.
+        let precaution = advice.new_id.map(|_| Step::say(COMPARE_UNKNOWN_GROUPS));
+        failure.hints =
+            tables.into_iter().flatten().chain(precaution).chain([last_resort]).collect();
     }
     match found {
         Some(Found::Store(found))

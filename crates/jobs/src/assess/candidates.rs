@@ -13,6 +13,7 @@ use crate::gate::{self, Gate, Judged};
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Disorder, Loss, Obstacle, Rejoin, Remedy};
 use crate::model::{Finding, LogIndex, Severity};
+use crate::node::NodeState;
 use crate::store::servers::Voters;
 use crate::store::snapshots::{corrects_state, ends_mix_up};
 use crate::store::{Format, Found, Level, Snapshots, StoreError};
@@ -173,6 +174,7 @@ impl<'a> Assessor<'a> {
             });
         }
         let server = self.description(report).and_then(|it| it.server());
+        let has_named_groups = report.node.as_ref().is_some_and(NodeState::has_named_groups);
         for Fix { kind, loss, conditions, .. } in &mut options {
             // A server's procedure may have steps both for a cluster and for a single node.
             if *kind == Kind::Rejoin && voters == Voters::Sole {
@@ -180,6 +182,11 @@ impl<'a> Assessor<'a> {
             }
             if self.request.is_sole_voter {
                 conditions.retain(|it| it != procedures::UNLESS_GROWN);
+            }
+            // A node that cannot meet the conditions has to rejoin.
+            let precaution = gate::procedures::COMPARE_GROUPS.to_owned();
+            if has_named_groups && !conditions.is_empty() && !conditions.contains(&precaution) {
+                conditions.push(precaution);
             }
             gate::procedures::end_with_step_of(server, loss.consent, conditions);
         }

@@ -31,6 +31,7 @@ mod candidates;
 mod carry_out;
 mod evidence;
 mod fix;
+mod groups;
 mod kept_logs;
 mod later_writes;
 mod new_log;
@@ -60,10 +61,12 @@ pub use crate::store::servers::Voters;
 pub(crate) use candidates::has_writes_after;
 pub use carry_out::{Error, Fixed};
 pub use fix::{Cost, Fix, Kind, Need};
+pub(crate) use groups::Groups;
 pub use side_by_side::Assessed;
 pub use status::Status;
 #[doc(hidden)]
 pub use {
+    crate::gate::procedures::{COMPARE_GROUPS, COMPARE_UNKNOWN_GROUPS},
     fix::Means,
     later_writes::LaterWrites,
     new_log::Trial,

@@ -3,8 +3,8 @@
 use crate::change::Lineage;
 use crate::gate::Judged;
 use crate::model::change::Losses;
-use crate::node::Log;
 use crate::node::logs::{NodeLogs, ReadLog};
+use crate::node::{Log, NodeState};
 use crate::store::Owner;
 use crate::store::servers::Voters;
 
@@ -14,6 +14,14 @@ pub(super) const STILL_DAMAGED: &str = "With these files the node has errors, an
 pub(super) const STATE_MUST_GO_BACK: &str = "If the application keeps its state machine outside the \
     log's file, that must go back too before the node starts: restore it from a backup that was made \
     just before the reverted change";
+
+/// A rejoin gives up all groups of a node, and each group may live on other nodes.
+pub const COMPARE_GROUPS: &str = "This node may have the only copy of one of its groups, or the newest, so run \
+    `raftlog compare` with all nodes before you empty it";
+
+/// The same, if nothing shows how many groups the node has.
+pub const COMPARE_UNKNOWN_GROUPS: &str = "If the application has several Raft groups, this node may have the only \
+    copy of one, so run `raftlog compare` with all nodes before you empty it";
 
 /// When it is safe to start a node that gets files from an earlier time.
 pub(super) fn for_older_files(
@@ -49,12 +57,16 @@ pub(super) fn for_older_files(
             "Start it as it is only if it has not",
         )
     };
-    vec![
+    let mut conditions = vec![
         format!("{voters}{question} Then {all}, or let this node rejoin as a new member"),
         format!(
             "{exception}: otherwise it could vote twice, or help to elect a leader that is missing acknowledged writes"
         ),
-    ]
+    ];
+    if nodes.clone().any(NodeState::has_named_groups) {
+        conditions.push(COMPARE_GROUPS.to_owned());
+    }
+    conditions
 }
 
 /// Ends `conditions` with what `server` needs after it has gone back to an earlier state.

@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compare::nodes::empty_voters::Restart;
+use crate::compare::nodes::empty_voters::{
+    ONE_AT_A_TIME, REPLACE_LOST_NODES, Restart, WAIT_FOR_GROUPS,
+};
 use crate::model::{Server, Suffrage};
 use crate::plan::Recovery;
 use crate::plan::survivor::Way;
@@ -15,7 +17,15 @@ fn names(paths: &[PathBuf]) -> String {
 
 /// What the operator must check before any data is given up.
 pub(super) fn precautions(recovery: &Recovery) -> Vec<String> {
-    let mut steps = Vec::from_iter(recovery.assumption.clone());
+    let mut steps = Vec::new();
+    if recovery.may_be_sharded {
+        steps.push(
+            "other nodes may have other groups. If another node still has its data, do not empty or start it, \
+             but run this command again with that node too, and follow those steps instead"
+                .to_owned(),
+        );
+    }
+    steps.extend(recovery.assumption.clone());
     if !recovery.blank.is_empty() {
         steps.push(format!(
             "there are no files in {}. If a disk is not mounted, mount it and compare again",
@@ -83,32 +93,28 @@ pub(super) fn with_empty_voters(
     majority: usize,
     restart: Option<&Restart>,
 ) -> Vec<String> {
-    let mut emptied = recovery.emptied.clone();
-    if recovery.missing_voters > 0 {
-        emptied.push("every voter that was not given".into());
-    }
-    if restart.is_some_and(|restart| restart.may_have_other_learners) {
-        emptied.push("every learner that was not given".into());
-    }
-    let mut first = names(&recovery.first);
-    if let more @ 1.. = majority.saturating_sub(recovery.first.len()) {
-        first += &format!(" and {more} of the other voters");
-    }
-    let mut steps = Vec::new();
-    if !emptied.is_empty() {
-        steps.push(format!(
-            "while all nodes are stopped, move aside the data directories of {}, including the state machines. \
-             These nodes start with empty directories, keep their ids and addresses, and must not initialise a new cluster, \
-             not even from a list of voters in their configuration",
-            names(&emptied)
-        ));
-    }
+    let mut steps = if recovery.may_be_sharded {
+        empty_only_lost_nodes(recovery)
+    } else {
+        Vec::from_iter(empty_other_nodes(recovery, restart))
+    };
     if let Some(Restart { keep, heir: Some(heir), .. }) = restart {
         steps.push(format!(
             "{keep} cannot lead, so copy all its files except `node-id` into the empty directory of {heir}, which \
              must then use the same log engine and codec. If the application stores a node's id in these files, empty \
              {keep} instead and compare again without it, which loses the writes that only it has"
         ));
+    }
+    let mut first = names(&recovery.first);
+    if let more @ 1.. = majority.saturating_sub(recovery.first.len()) {
+        let others = if recovery.may_be_sharded { "empty nodes" } else { "other voters" };
+        first += &format!(" and {more} of the {others}");
+    }
+    // The first nodes need not be the voters of every group, so each start may complete another majority.
+    if recovery.may_be_sharded {
+        steps.push(format!("start only {first}, and {WAIT_FOR_GROUPS}"));
+        steps.push(format!("then start the remaining nodes {ONE_AT_A_TIME}"));
+        return steps;
     }
     let mut start =
         format!("start only {first}, and wait until they have a leader and a write succeeds");
@@ -118,4 +124,39 @@ pub(super) fn with_empty_voters(
     steps.push(start);
     steps.push("start the remaining nodes, which receive all data from the leader".to_owned());
     steps
+}
+
+fn empty_other_nodes(recovery: &Recovery, restart: Option<&Restart>) -> Option<String> {
+    let mut emptied = recovery.emptied.clone();
+    if recovery.missing_voters > 0 {
+        emptied.push("every voter that was not given".into());
+    }
+    if restart.is_some_and(|restart| restart.may_have_other_learners) {
+        emptied.push("every learner that was not given".into());
+    }
+    (!emptied.is_empty()).then(|| move_aside(&emptied))
+}
+
+/// A node that was not given may have the only copy of a group, so no step takes its data away.
+fn empty_only_lost_nodes(recovery: &Recovery) -> Vec<String> {
+    let mut steps = Vec::new();
+    let mut with_files = recovery.emptied.clone();
+    with_files.retain(|path| !recovery.blank.contains(path));
+    if !with_files.is_empty() {
+        steps.push(
+            move_aside(&with_files)
+                + ". Keep the old directories until the application has all its groups",
+        );
+    }
+    steps.push(REPLACE_LOST_NODES.to_owned());
+    steps
+}
+
+fn move_aside(nodes: &[PathBuf]) -> String {
+    format!(
+        "while all nodes are stopped, move aside the data directories of {}, including the state machines. \
+         These nodes start with empty directories, keep their ids and addresses, and must not initialise a new cluster, \
+         not even from a list of voters in their configuration",
+        names(nodes)
+    )
 }

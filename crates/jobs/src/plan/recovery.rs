@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::assess::{self, Error, LaterWrites, has_writes_after};
+use crate::assess::{self, Error, Groups, LaterWrites, has_writes_after};
 use crate::change::{Changed, Installation, Lease, Origin};
 use crate::compare::nodes::empty_voters::Restart;
 use crate::compare::nodes::{Compared, NodeView, WhyNotKind};
@@ -13,8 +13,8 @@ use crate::event::Observer;
 use crate::gate::Gate;
 use crate::model::change::Losses;
 use crate::model::{IndexRange, LogIndex, Term};
-use crate::node::Log;
 use crate::node::application::is_embedded;
+use crate::node::{Log, is_placeholder};
 use crate::plan::extent::{Extent, Extents};
 use crate::plan::histories::Histories;
 use crate::plan::member::Condition;
@@ -50,6 +50,9 @@ pub struct Recovery {
     pub(super) blank: Vec<PathBuf>,
     /// What the files do not show, and the steps rely on.
     pub(super) assumption: Option<String>,
+    /// Whether the groups have names. The nodes that were not given may then have other groups, because ids that
+    /// count within each group make a sharded cluster look like any other.
+    pub may_be_sharded: bool,
     /// Whether the kept node loses the end of its own log, even if that was never committed.
     shortens_log: bool,
     pub(super) way: Way,
@@ -221,6 +224,11 @@ impl Planner<'_> {
 }
 
 impl Cluster<'_> {
+    fn has_named_groups(&self) -> bool {
+        self.given.iter().any(|view| view.group.name().is_some_and(|name| !is_placeholder(name)))
+            || self.members.iter().any(|member| member.assessment.groups() == Groups::Named)
+    }
+
     fn is_learner(&self, path: &Path) -> bool {
         let has_no_vote = |view: &NodeView| {
             view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::NoVote)
@@ -414,6 +422,7 @@ impl Recovery {
                 .map(|source| (source.path.clone(), source.readable_bases(cluster))),
             steps: Vec::new(),
             assumption: None,
+            may_be_sharded: !matches!(way, Way::Rebuild { .. }) && cluster.has_named_groups(),
             blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
             shortens_log: own_last.is_some_and(|id| id.index > last_index),
             way,
@@ -460,6 +469,7 @@ impl Recovery {
             later_writes: None,
             blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
             assumption: restart.assumption.clone(),
+            may_be_sharded: cluster.has_named_groups(),
             shortens_log: false,
             way: Way::Unchanged,
             extent: Extent { end: restart.end, ..Extent::default() },

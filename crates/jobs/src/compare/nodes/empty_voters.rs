@@ -12,6 +12,14 @@ use crate::node::{Cluster, Membership};
 const WRITE_IDS: &str =
     "write each node's id into a file `node-id` in its directory, and run this command again";
 
+// The parts that all plans for several groups have in common.
+pub(crate) const REPLACE_LOST_NODES: &str = "give each lost node an empty directory. It keeps its id and address, \
+    must not initialise a cluster or a group, and must create an empty replica that votes when a group contacts it";
+pub(crate) const WAIT_FOR_GROUPS: &str = "wait until each group that has a majority of its voters running has a \
+    leader, and its running replicas have caught up";
+pub(crate) const ONE_AT_A_TIME: &str = "one at a time, and wait in the same way after each. Together, they could \
+    elect a replica that lacks data";
+
 /// The compared nodes of an application.
 pub(crate) struct ApplicationCluster {
     paths: Vec<String>,
@@ -19,8 +27,6 @@ pub(crate) struct ApplicationCluster {
     pub(super) groups: Vec<Cluster>,
     /// Whether the nodes have groups that were not compared.
     has_other_groups: bool,
-    /// Whether its groups have names, so that other nodes may have other groups.
-    has_named_groups: bool,
 }
 
 /// Why an application's nodes get no recovery.
@@ -87,14 +93,7 @@ impl ApplicationCluster {
     ) -> Option<ApplicationCluster> {
         let paths = nodes.iter().map(|node| node.path.to_owned()).collect();
         let has_other_groups = nodes.iter().any(|node| node.content.logs.len() > groups.len());
-        let mut logs = nodes.iter().flat_map(|node| &node.content.logs);
-        let has_named_groups = logs.any(|log| log.group.name().is_some());
-        (!groups.is_empty()).then_some(ApplicationCluster {
-            paths,
-            groups,
-            has_other_groups,
-            has_named_groups,
-        })
+        (!groups.is_empty()).then_some(ApplicationCluster { paths, groups, has_other_groups })
     }
 
     fn nodes(&self) -> std::ops::Range<usize> {
@@ -246,15 +245,6 @@ impl ApplicationCluster {
         if is_count_assumed && let Some(text) = &mut assumption {
             *text += &format!(
                 ". If the cluster has more than these {voters} voters, pass their number to `recover` with --voters"
-            );
-        }
-        // Ids that count within each group hide that other nodes have other groups.
-        if self.has_named_groups {
-            let caution = "these steps assume that every node has every group. If another node still has its data, \
-                 do not empty it, but run this command again with that node too. A group that lived only on lost \
-                 nodes is lost entirely, and these files cannot show it";
-            assumption = Some(
-                assumption.map_or(caution.to_owned(), |text| format!("{text}. Also, {caution}")),
             );
         }
         Ok(Restart {

@@ -16,11 +16,9 @@ impl NodeState {
         self.logs.iter().any(|log| log.recency().is_some())
     }
 
-    /// Whether it is the node of an application with several groups.
-    #[doc(hidden)]
-    pub fn has_several_groups(&self) -> bool {
-        let groups = self.logs.iter().filter(|log| has_own_name(&log.group));
-        self.application.is_some() && groups.count() > 1
+    /// Whether it is the node of an application whose other nodes may have other groups.
+    pub(crate) fn has_named_groups(&self) -> bool {
+        self.application.is_some() && self.logs.iter().any(|log| has_own_name(&log.group))
     }
 }
 

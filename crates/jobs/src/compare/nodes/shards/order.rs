@@ -7,6 +7,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::{Replica, Resumes, Role, Shard, Shards, VoterSets};
+use crate::compare::nodes::empty_voters::{ONE_AT_A_TIME, WAIT_FOR_GROUPS};
 
 /// The search gives up after this many sets of running nodes. That covers every order of ten nodes.
 const STATES_MAX: usize = 2_048;
@@ -262,20 +263,14 @@ impl Shards {
     /// The sentences for `order`. `empty_nodes` describes the lost nodes.
     pub(super) fn steps_of(&self, order: &StartOrder, empty_nodes: &str) -> Vec<String> {
         let first = super::listed(&self.paths(order.first.iter().copied()));
-        let mut steps = vec![format!(
-            "start only {first}, and wait until each group that has a majority of its voters running has a \
-             leader, and its running replicas have caught up"
-        )];
+        let mut steps = vec![format!("start only {first}, and {WAIT_FOR_GROUPS}")];
         for start in &order.later {
             steps.push(match start {
                 Start::Node(node) => format!(
                     "then start {}, and wait in the same way before you send it client requests",
                     self.paths([*node]).concat()
                 ),
-                Start::EmptyNodes => format!(
-                    "then start {empty_nodes} one at a time, and wait in the same way after each. Together, they \
-                     could elect a replica that lacks data"
-                ),
+                Start::EmptyNodes => format!("then start {empty_nodes} {ONE_AT_A_TIME}"),
             });
         }
         steps

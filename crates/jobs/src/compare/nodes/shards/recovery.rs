@@ -2,6 +2,7 @@
 
 use super::order::{Election, Goal, Start};
 use super::{Role, Shard, Shards, listed, listed_groups, name_of};
+use crate::compare::nodes::empty_voters::REPLACE_LOST_NODES;
 use crate::compare::nodes::{Comparison, NoRestart};
 
 /// A recovery that empties no survivor.
@@ -100,11 +101,7 @@ impl Shards {
         if missing_voters == 0 && empty.is_empty() {
             order.later.retain(|start| *start != Start::EmptyNodes);
         } else {
-            steps.push(
-                "give each lost node an empty directory. It keeps its id and address, must not initialise a \
-                 cluster or a group, and must create an empty replica that votes when a group contacts it"
-                    .to_owned(),
-            );
+            steps.push(REPLACE_LOST_NODES.to_owned());
         }
         let mut empty_nodes = "the empty nodes".to_owned();
         if !empty.is_empty() {
