@@ -16,6 +16,7 @@ use crate::backup::{
 use crate::commands::arguments::no_effect;
 use crate::model::Findings;
 use crate::node::NodeState;
+use crate::store::fastlog::durability_of;
 use crate::store::open::recognise;
 use crate::store::{Found, Level, OpenOptions, OpenStore, Recognised, StoreError, unused_name};
 use crate::ui::destination::{archive_for, is_new_archive, refuse_false_promise};
@@ -25,6 +26,7 @@ use crate::ui::location;
 use crate::ui::opening::{is_stream, source_at, source_of};
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy;
+use crate::ui::report::durability;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
@@ -43,7 +45,7 @@ pub(super) use failure::failure_of;
 pub struct Backup {
     /// Store or data directory
     #[arg(required_unless_present = "data_dir")]
-    path: Option<PathBuf>,
+    pub(super) path: Option<PathBuf>,
     /// New archive (NAME.tar.gz, .tar.zst or .tar), a directory for it, or - for standard output
     ///
     /// In a directory, the archive is named after its source and the time in UTC, and --quiet prints
@@ -53,7 +55,7 @@ pub struct Backup {
     // `cli::command()`.
     /// The same as PATH
     #[arg(long, hide = true, value_name = "PATH")]
-    data_dir: Option<PathBuf>,
+    pub(super) data_dir: Option<PathBuf>,
     /// The same as DEST
     #[arg(short, long, hide = true, value_name = "DEST")]
     out: Option<PathBuf>,
@@ -454,7 +456,8 @@ fn report_backup_of_log(
         verdict.has_only_lack() || (whole.is_some() && has_no_error(session, request, path));
     let findings = if is_only_incomplete { done.findings.clone() } else { done.all_findings() };
     answer.text = archive::packed_text(&path.to_string_lossy(), done, &findings, session.out)
-        + &archive::several_logs_text(&done.logs);
+        + &archive::several_logs_text(&done.logs)
+        + &durability::note_line(durability_of(session.fs.as_ref(), &done.description.store));
     let is_inconclusive = verdict.sound != Some(true) && !verdict.is_damaged();
     if is_inconclusive && findings.is_sound() {
         answer.text.push_str(
@@ -497,7 +500,8 @@ fn plan_backup(
     });
     let plan = planned.map_err(|error| failure_of_stop(session, error, arguments))?;
     answer.text = archive::planned_text(&path.to_string_lossy(), &plan, session.out)
-        + &archive::several_logs_text(&plan.logs);
+        + &archive::several_logs_text(&plan.logs)
+        + &durability::note_line(durability_of(session.fs.as_ref(), &plan.description.store));
     answer.is_plan = true;
     let whole = step_to_pack_all(session, arguments, &plan.description, &plan.findings);
     let log = if plan.provenance.files_only { None } else { Some(&plan.description) };

@@ -19,6 +19,7 @@ use crate::inspect::{
     self, Contents, EntryItem, EntryQuery, Filter, FollowCallbacks, Known, PayloadMode,
     RecordOptions, Streamed, UtcTime, require_append_times,
 };
+use crate::model::Durability;
 use crate::model::{EntryKind, Findings, IndexRange, LogIndex, LogState, Place, Selection};
 use crate::node::Evidence;
 use crate::store::open::kept_log;
@@ -29,12 +30,14 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{OutputFormat, *};
 use crate::ui::layout_file;
+use crate::ui::opening::shown_ownership;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::quote::{group_flag, quoted_path};
 use crate::ui::range;
 use crate::ui::reach::Reached;
 use crate::ui::remedy;
 use crate::ui::report::contents::Inspected;
+use crate::ui::report::durability;
 use crate::ui::report::findings::counts;
 use crate::ui::report::hard_states::HardStates;
 use crate::ui::report::history::History;
@@ -42,6 +45,7 @@ use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::overview::{self, View};
 use crate::ui::report::rollback::Rollback;
 use crate::ui::report::stream::{Form, Items, SHOWS_CONTENTS, Stream, shown_time};
+use crate::ui::report::table::labelled;
 use crate::ui::report::{Exit, Source, Sources, Summary, json_array, progress, space, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::shared_flags::{self, Shared};
@@ -351,12 +355,21 @@ fn show_overview(
                 overview::NotRead::of(opened.store.as_ref()),
                 contents.directory.as_ref(),
             );
-            overview::text_with_gaps(view, &source, shown, &findings, session.out, is_verbose)
+            let mut log =
+                Source { path: source_at(&opened.description.store).path, ..source.clone() };
+            if shown_ownership(&opened.description).is_none() {
+                log.layout = None;
+            }
+            overview::text_with_gaps(view, &log, shown, &findings, session.out, is_verbose)
         }
     };
     let shows_keys = view == View::State || session.flags.output.is_json();
     if shows_keys && !session.flags.messages.quiet && has_data_in_keys(&opened) {
         tell(SHOWS_CONTENTS);
+    }
+    let level = opened.store.durability();
+    if let Some(warning) = durability::warning(level) {
+        answer.text += &labelled(session.out, "caution", overview::LABEL_COLUMNS, warning);
     }
     let rollback = Rollback::of(reached.session.fs.as_ref(), (&opened).into(), is_verbose);
     if let Some(rollback) = rollback.as_ref().filter(|_| view == View::Overview) {
@@ -398,8 +411,16 @@ fn show_overview(
     answer.next.explain(&findings);
     answer.sources = Sources::One(source);
     let unknown = overview::NotRead::of(opened.store.as_ref()).unknown;
-    answer.result =
-        Some(Inspected { overview, unknown, contents, state, changes, rollback, imported_stores });
+    answer.result = Some(Inspected {
+        overview,
+        unknown,
+        contents,
+        state,
+        changes,
+        rollback,
+        durability: level.map(Durability::as_i8),
+        imported_stores,
+    });
     answer.findings = findings;
     Ok(())
 }

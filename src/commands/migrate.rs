@@ -26,6 +26,7 @@ use clap::builder::PossibleValuesParser;
 use crate::commands::migrate::copying::{Destination, copy};
 use crate::commands::migrate::job::{Job, JobSource};
 use crate::commands::migrate::original::Original;
+use crate::in_place::Conversion;
 use crate::migrate::Destined;
 use crate::model::{Durability, TimeForm};
 use crate::store::embedded::{KeyRole, NamedKey};
@@ -175,6 +176,13 @@ fn copy_to_new_path(
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
     let original = Original::open_for(session, job, source, answer)?;
+    let mut conversion = Conversion::to(job.request.to);
+    conversion.request = job.request.clone();
+    let is_repeated_plan = job.has_default_format && job.has_assumed_target();
+    if is_repeated_plan && conversion.is_done(original.session.fs.as_ref(), &original.opened) {
+        answer.text = installing::already_converted_text(&original);
+        return Ok(());
+    }
     let target = &job.target.clone().unwrap_or_else(|| assumed_target(job, &original));
     let other_tables = job.other_tables_to.as_deref();
     copy(job, &original, Destination { other_tables, ..Destination::of(target) }, answer)?;

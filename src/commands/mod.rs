@@ -21,6 +21,7 @@ mod inspect;
 mod ls;
 mod man;
 mod migrate;
+mod old_paths;
 mod recover;
 mod repair;
 mod restore;
@@ -252,13 +253,14 @@ fn run_with(mut typed: Vec<OsString>) -> Exit {
     exit
 }
 
-fn run_command(session: &mut Session, command: Command, line: Option<&Line>) -> Result<Exit> {
+fn run_command(session: &mut Session, mut command: Command, line: Option<&Line>) -> Result<Exit> {
     session.interruption = Interruption::install()
         .map_err(|error| Failure::new(Kind::Io, "cannot listen for signals").cause(error))?;
     if let Some(line) = line {
         no_effect::print_notes(session, line);
         session.named_nodes = line.nodes().into_iter().map(PathBuf::from).collect();
     }
+    old_paths::follow(session, &mut command);
     dispatch(session, command)
 }
 

@@ -23,10 +23,12 @@ use crate::ui::destination::{
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::grants;
+use crate::ui::opening::durability_at;
 use crate::ui::opening::{archive_source, is_stream};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy::beside;
+use crate::ui::report::durability;
 use crate::ui::report::{Exit, SourceFile, Sources, archive, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::shared_flags::{self, Shared};
@@ -127,6 +129,7 @@ fn restore_archive(
         answer.sources = Sources::One(source);
     }
     answer.text = archive::restoration_text(&name, &done, session.out);
+    answer.text += &durability::note_line(durability_at(&session.fs, dest));
     let Restoration { restored, provenance, missing_grant, .. } = done;
     let wal_flag = provenance.wal_dir.as_deref().map(wal_dir_flag);
     if wal_flag.is_some() {

@@ -455,6 +455,7 @@ fn imitate_store(
     };
     options.source = Some(format!("{}{}", quoted_path(path), session.flags.redb.as_flags()));
     setting.log = Some((words::path(path), simulate::sample_of(log).map_err(failed)?));
+    setting.durability = log.durability();
     setting.format = Some(opened.description.format);
     (setting.other_server, setting.server_note) =
         setting::other_server(&opened, options.engine).unzip();

@@ -26,7 +26,7 @@ use crate::ui::report::changed::{self, Place};
 use crate::ui::report::output::tell;
 use crate::ui::report::status::Status as Verdict;
 use crate::ui::report::table::detail;
-use crate::ui::report::{Exit, diagnosis, findings, start, words};
+use crate::ui::report::{Exit, diagnosis, durability, findings, start, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 use crate::ui::{errors, grants, location};
@@ -359,14 +359,11 @@ impl InPlace<'_> {
         session.warn_of_links(&changed.behind_links, answer);
         answer.is_plan = self.dry_run;
         grants::report(&changed.missing_grants, answer);
-        let mut steps = Vec::from_iter(changed.conditions.iter().map(Step::say));
+        // The conditions are about the start, which follows the change.
         if changed.effect == Effect::Planned {
-            // The conditions of a conversion are about the start that follows it. Those of other changes
-            // also decide whether to make the change.
-            let position = if self.origin.command == "migrate" { 0 } else { steps.len() };
-            steps.insert(position, session.context(path).step_after_plan());
+            answer.next.steps([session.context(path).step_after_plan()]);
         }
-        answer.next.steps(steps);
+        answer.next.steps(changed.conditions.iter().map(Step::say));
         match changed.effect {
             Effect::Planned => self.report_foreseen(&changed.foreseen, answer),
             Effect::Applied => {
@@ -460,6 +457,10 @@ impl InPlace<'_> {
             outlook += &format!(" ({})", diagnosis::STATE_UNCHECKED);
         }
         answer.text += &detail("verify", &(status.word(paint) + &outlook));
+        // The report of a conversion has named the level.
+        if self.origin.command != "migrate" {
+            answer.text += &durability::detail_line(report.durability);
+        }
         answer.text.extend(start.filter(|_| !paint.is_brief).map(|it| start::text(it, paint)));
         if worst.is_some() {
             answer.text += &findings::text(&report.findings, session.out);

@@ -633,8 +633,10 @@ pub fn for_migrate(
         migrate::Error::Refused { outcome, .. } => {
             let losses = outcome.migration.plan.losses.iter().filter(|loss| !loss.accepted);
             let losses: Vec<&str> = losses.map(|loss| loss.name.as_str()).collect();
-            let mut failure = Failure::new(Kind::Loss, message)
-                .command(context.rerun_with(&format!("--allow-loss {}", losses.join(","))));
+            let accept = context.rerun_with(&format!("--allow-loss {}", losses.join(",")));
+            let say = format!("to go ahead and DROP that data ({})", losses.join(", "));
+            let mut failure =
+                Failure::new(Kind::Loss, message).hints([Step::run(accept).introduced(say)]);
             if let Some(first) = losses.first() {
                 failure = failure.docs(first);
             }

@@ -3,9 +3,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::model::IoError;
+use crate::model::{Durability, IoError};
 use crate::node::{lock_note, watching};
-use crate::store::open::Opener;
+use crate::store::fastlog::durability_of;
+use crate::store::open::{Opener, recognise};
+use crate::store::servers::{Ownership, UNKNOWN_PROGRAM, may_be_application};
 use crate::store::target::Target;
 use crate::store::{
     Format, Found, OpenError, OpenOptions, OpenStore, Recognised, StoreError, StoreFile,
@@ -172,6 +174,20 @@ impl Session {
             tell(&self.err.folded(&format!("note: {note}\n")));
         }
     }
+}
+
+/// The level of the FastLog that is at or below `path`, if there is one.
+pub fn durability_at(fs: &Arc<dyn Fs>, path: &Path) -> Option<Durability> {
+    let Ok(Found::Store(log)) = recognise(fs, path, &OpenOptions::default()) else { return None };
+    durability_of(fs.as_ref(), &log.store)
+}
+
+/// The server whose data directory has this `log`. An application's log may have the usual name of a
+/// server's, which shows nothing.
+pub fn shown_ownership(log: &Recognised) -> Option<&Ownership> {
+    let ownership = log.ownership.as_ref()?;
+    let has_only_name = ownership.server == UNKNOWN_PROGRAM && may_be_application(log.format, None);
+    (!has_only_name).then_some(ownership)
 }
 
 /// Whether `path` stands for standard input or output.

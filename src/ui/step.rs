@@ -60,6 +60,13 @@ impl Step {
         Step { say: Some(say), command: None, in_text: Some(Box::new(self.clone())), ..self }
     }
 
+    /// The same command, with a `sentence` that only the text shows. JSON keeps the bare command, which
+    /// a script may run.
+    pub fn introduced(self, sentence: impl Into<String>) -> Step {
+        let in_text = Step { say: Some(sentence.into()), ..self.clone() };
+        Step { in_text: Some(Box::new(in_text)), ..self }
+    }
+
     /// The same step, at most as prominent as `rank`.
     pub fn ranked(self, rank: Rank) -> Step {
         Step { rank: self.rank.max(rank), ..self }

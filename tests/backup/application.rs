@@ -188,7 +188,7 @@ fn a_configuration_file_does_not_make_the_backup_of_a_log_complete() {
     let shell = nodes("redb");
     shell.run(0, "mv late/state.bin . && echo 'id = 1' > late/config.toml");
     shell.prints(0, "raftlog backup late b.tar", "R107");
-    shell.prints(0, "raftlog verify b.tar", "backup of the log only");
+    shell.prints(0, "raftlog verify b.tar", "no snapshot or state machine was found");
 }
 
 #[test]

@@ -268,7 +268,7 @@ fn verify_says_that_the_format_may_be_unknown_before_it_speaks_of_a_lost_log() {
 
 #[test]
 fn one_unread_file_replaces_a_placeholder_only_with_consent_and_retires_the_fastlog() {
-    for (target, code) in [("d", 0), ("d/raft.redb", 3)] {
+    for target in ["d", "d/raft.redb"] {
         let case = Case::beside("unused-logs");
         case.run(0, "mv 02-json d && raftlog migrate d --in-place && cp -a d before");
         case.raftlog(0, "backup teak-steady/raft.redb f.tar");
@@ -276,7 +276,7 @@ fn one_unread_file_replaces_a_placeholder_only_with_consent_and_retires_the_fast
         case.says(&restore, 12, &["--allow-loss entries,vote"]);
         case.run(0, "diff -r before d");
 
-        case.raftlog(code, &format!("{restore} --allow-loss entries,vote"));
+        case.raftlog(0, &format!("{restore} --allow-loss entries,vote"));
         case.run(0, "cmp teak-steady/raft.redb d/raft.redb && cmp before/config.yml d/config.yml");
         assert!(!case.path("d/raft.redb.fastlog").exists());
         case.raftlog(0, "revert d --allow-loss entries,vote");

@@ -19,3 +19,4 @@ mod remedies;
 mod signals;
 mod simulate;
 mod steps;
+mod ten_logs;

@@ -33,7 +33,7 @@ fn one_survivor_of_raft_rs_has_no_quorum_and_gets_a_plan() {
             &["every voter that was not given", "and 1 of the other voters"],
         );
     }
-    case.says("inspect n1", 0, &["3 voter"]);
+    case.says("inspect n1", 0, &["node 3: voter"]);
     case.says("recover n1 --voters 5", REFUSED, &["the number of voters is 3"]);
     case.says("recover n1 n2", REFUSED, &["no recovery is needed"]);
     cluster("raft-rs/with-learner").says("compare n1 n4", 3, &["NO QUORUM"]);

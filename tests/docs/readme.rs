@@ -157,7 +157,10 @@ fn the_first_command_runs_on_the_bundled_fixture() {
     let (code, out, err) = run("");
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("350 entries") && out.contains("every field compared: equal"), "{out}");
-    assert_eq!(Vec::from_iter(out.lines().skip(2)), ["  note       rollback: `migrate --to redb`"]);
+    assert_eq!(
+        Vec::from_iter(out.lines().skip(2)),
+        ["  note       rollback: works, with `migrate --to redb`"]
+    );
 
     // The command can be repeated.
     let (code, out, err) = run("--json");

@@ -7,10 +7,39 @@ use std::sync::Arc;
 use crate::backup::{self, Innermost, Mounted};
 use crate::event::Observer;
 use crate::live;
+use crate::model::Remedy;
 use crate::state_store::LiveCopy;
+use crate::store::journal::resolved;
+use crate::store::open::app_files::is_same_place;
 use crate::store::open::recognise;
+use crate::store::target::placeholder::Placeholder;
 use crate::store::{Found, Level, OpenError, OpenOptions};
-use crate::vfs::{Clock, Fs};
+use crate::vfs::{Clock, Fs, parent_of};
+
+/// The FastLog for which the placeholder at `path` stands. `None` if `path` is no placeholder, if a
+/// change is unfinished, or if the FastLog is missing or may be another node's.
+pub fn fastlog_behind(fs: &Arc<dyn Fs>, path: &Path) -> Option<PathBuf> {
+    let placeholder = Placeholder::at(fs.as_ref(), path)?;
+    let error = recognise(fs, path, &OpenOptions::default()).err()?;
+    let Remedy::NameDirectory(fastlog) = &error.advice()?.remedy else { return None };
+    // A copy of a placeholder may still lead to the FastLog of the original.
+    let dir = resolved(fs.as_ref(), parent_of(path));
+    let is_inside = resolved(fs.as_ref(), parent_of(fastlog)).starts_with(&dir);
+    let is_at_home =
+        placeholder.home.as_ref().is_some_and(|home| is_same_place(fs.as_ref(), home, &dir));
+    let is_own = (is_inside || is_at_home) && placeholder.original(fs.as_ref()).is_none();
+    is_own.then(|| fastlog.clone())
+}
+
+/// The directory of the placeholder at `path`, if the FastLog behind it is the only log there.
+pub fn node_behind(fs: &Arc<dyn Fs>, path: &Path) -> Option<PathBuf> {
+    let fastlog = fastlog_behind(fs, path)?;
+    let dir = parent_of(path);
+    let Ok(Found::Store(found)) = recognise(fs, dir, &OpenOptions::default()) else { return None };
+    let is_only_log =
+        found.other_logs.is_empty() && is_same_place(fs.as_ref(), &found.store, &fastlog);
+    is_only_log.then(|| dir.to_owned())
+}
 
 /// A source whose log is not open yet, because the jobs need different readers for it.
 pub struct NamedSource {

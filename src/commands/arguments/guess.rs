@@ -44,6 +44,7 @@ pub(crate) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
     let name = command.get_name();
     let mut note = note_on_live(name, arguments).or_else(|| note_on(name, error));
     if error.kind() == ErrorKind::UnknownArgument {
+        note = note.or_else(|| note_on_later_flag(command, arguments));
         // This is the tip to pass the flag as a path, after `--`.
         error.remove(Suggested);
         if let Some(meant) = flag_meant(command, error) {
@@ -126,12 +127,26 @@ fn note_on_live(command: &str, arguments: &[OsString]) -> Option<String> {
 fn note_on(command: &str, error: &clap::Error) -> Option<String> {
     let rejected = error.get(ContextKind::InvalidArg)?.to_string();
     let word = rejected.split([' ', '=']).next()?;
-    let flag = if word.starts_with('-') { word.trim_start_matches('-') } else { "PATH" };
+    // A missing argument is written `<NAME>`.
+    if word.starts_with('<') {
+        return None;
+    }
+    note_on_flag(command, if word.starts_with('-') { word.trim_start_matches('-') } else { "PATH" })
+}
+
+/// The explanation for any unknown flag. The parser rejects only the first, which may be a mere synonym.
+fn note_on_later_flag(command: &Command, arguments: &[OsString]) -> Option<String> {
+    let is_known = |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
+    let flags =
+        arguments.iter().filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
+    flags.filter(|flag| !is_known(flag)).find_map(|flag| note_on_flag(command.get_name(), flag))
+}
+
+fn note_on_flag(command: &str, flag: &str) -> Option<String> {
     let names = [flag, flag.split('-').next()?];
     let fits = |flags| names.iter().any(|name| lists(flags, name));
-    let note = NOTES.iter().find(|(of, flags, _)| lists(of, command) && fits(flags));
-    // A missing argument is written `<NAME>`.
-    note.filter(|_| !word.starts_with('<')).map(|(.., note)| (*note).to_owned())
+    let (.., note) = NOTES.iter().find(|(of, flags, _)| lists(of, command) && fits(flags))?;
+    Some((*note).to_owned())
 }
 
 /// The command that `word` stands for, and the flag that it implies.
@@ -412,7 +427,6 @@ impl<'c> Guess<'c> {
             let names = shown_choices(to);
             let (format, notes) = format::example_for(self.paths.first()?.as_ref(), &names);
             self.notes.extend(notes);
-            self.notes.push(format!("--to accepts {}; for example:", names.join(", ")));
             Some(format.to_string())
         })?;
         self.flags.extend(["--to".to_owned(), format.clone()]);

@@ -87,6 +87,7 @@ pub fn describe(
         Overview { groups: Vec::new(), space, other_contents: BTreeMap::new(), stats: None };
     answer.result = Some(Inspected {
         rollback: None,
+        durability: None,
         unknown: Default::default(),
         overview,
         contents,

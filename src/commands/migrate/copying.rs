@@ -168,6 +168,9 @@ impl Copying<'_> {
             self.destination.name_in(plan, self.job);
             table_names::add_lost(plan, session.fs.as_ref(), opened);
             if failure.kind == Kind::Loss {
+                if let Some(message) = other_tables::refusal(opened, plan) {
+                    failure.message = message;
+                }
                 // The hints that avoid a loss come before the hint that accepts it.
                 failure
                     .hints

@@ -4,9 +4,16 @@ use std::path::Path;
 
 use crate::commands::arguments::guess;
 use crate::migrate::Request;
+use crate::store::servers::may_be_application;
 use crate::store::{Format, Recognised};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::session::Session;
+
+/// Whether `source` is what the conversion of an application's log results in. The command that has
+/// converted the node then still applies to it.
+pub(super) fn is_converted(source: &Recognised) -> bool {
+    source.format == Format::FastLog && may_be_application(source.format, source.server())
+}
 
 /// Checks that `format` is the default for this `source`.
 pub(super) fn check_source(session: &Session, format: Format, source: &Recognised) -> Result<()> {

@@ -16,7 +16,7 @@ use crate::store::{Format, Input, OpenStore, Recognised};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::report::migration::Migrated;
-use crate::ui::report::{Exit, findings, words};
+use crate::ui::report::{Exit, durability, findings, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::{Next, Step};
 use crate::vfs::parent_of;
@@ -44,6 +44,7 @@ pub(super) fn in_place(
     let original = Original::open_for(session, job, path, answer)?;
     if conversion.is_done(original.session.fs.as_ref(), &original.opened) {
         node.report(Changed::unneeded(), None, answer);
+        answer.text = already_converted_text(&original);
         return Ok(());
     }
     if let Some(file) = &job.other_tables_to {
@@ -90,6 +91,16 @@ pub(super) fn in_place(
     node.carry_out(&change, allowed, answer).inspect_err(|_| forget_copy(answer))?;
     answer.next.steps(last_step);
     Ok(())
+}
+
+/// The report for a log that needs no conversion.
+pub(super) fn already_converted_text(original: &Original<'_>) -> String {
+    format!(
+        "{}  {}: the log is already a FastLog, so nothing was changed\n{}",
+        original.session.out.good("done"),
+        words::path(original.path),
+        durability::detail_line(original.opened.store.durability())
+    )
 }
 
 fn destination_of(planned: &Planned) -> Destination<'_> {

@@ -179,7 +179,8 @@ fn check_default_format(
     }
     let Some(source) = &arguments.source else { return Ok(()) };
     if let Ok(Found::Store(found)) = recognise(&session.fs, source, open_options) {
-        let may_be_repeated = arguments.in_place && found.format == format;
+        let is_about_node = arguments.in_place || arguments.target.is_none();
+        let may_be_repeated = is_about_node && found.format == format;
         if !may_be_repeated {
             default_format::check_source(session, format, &found)?;
         }

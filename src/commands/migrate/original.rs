@@ -47,7 +47,10 @@ impl<'p> Original<'p> {
         answer: &mut Answer<Migrated>,
     ) -> Result<Original<'p>> {
         let mut original = Original::open(session, path, &job.open_options, answer)?;
-        if job.has_default_format {
+        let is_about_node = job.is_in_place || job.has_assumed_target();
+        let is_repeated =
+            is_about_node && default_format::is_converted(&original.opened.description);
+        if job.has_default_format && !is_repeated {
             default_format::check_source(session, job.request.to, &original.opened.description)?;
         }
         // A log that its server no longer uses, such as a renamed copy, is not the node's log.

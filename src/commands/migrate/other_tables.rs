@@ -4,11 +4,12 @@ use std::path::Path;
 
 use crate::commands::migrate::job::Job;
 use crate::commands::migrate::original::Original;
+use crate::commands::migrate::table_names;
 use crate::migrate::{
     Error, LossName, OtherTables, OtherTablesHint, Plan, other_tables_hint, refuse_leftover_state,
 };
 use crate::store::target::Target;
-use crate::store::{Format, StoreError};
+use crate::store::{Format, OpenStore, StoreError};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Result};
 use crate::ui::quote::{new_path, quoted_path};
@@ -50,6 +51,18 @@ pub(super) fn path_of_error<'a>(error: &Error, job: &'a Job) -> Option<&'a Path>
     job.other_tables_from.as_deref().filter(|file| *file == path)
 }
 
+/// The message for a `plan` that is refused only because the redb file has more than the log.
+pub(super) fn refusal(opened: &OpenStore, plan: &Plan) -> Option<String> {
+    let refused = Vec::from_iter(plan.losses.iter().filter(|loss| !loss.accepted));
+    let [only] = refused.as_slice() else { return None };
+    let tables = opened.store.other_contents().into_iter().map(|(name, _)| name);
+    let tables = table_names::listed(tables.collect())?;
+    let file = words::path(&opened.description.store);
+    (only.name == LossName::OtherTables).then(|| {
+        format!("{file} also has other data of the application ({tables}), which the new log cannot hold")
+    })
+}
+
 /// The hints that avoid a loss of this plan. They come before the hint that accepts it.
 pub(super) fn hints(
     context: &Context,
@@ -73,7 +86,8 @@ pub(super) fn hints(
     } else if needs_split && let Some(OtherTablesHint::Free(file)) = &hint {
         // Nothing can be written into a backup, so its file goes to the current directory.
         let name = if *is_backup { file.file_name().map(Path::new) } else { None };
-        vec![Step::run(split_to(new_path(name.unwrap_or(file), "")))]
+        let command = split_to(new_path(name.unwrap_or(file), ""));
+        vec![Step::run(command).introduced("to keep the other tables, in a redb file of their own")]
     } else if !is_refused(LossName::StateMachine) && !is_refused(LossName::StaleStateMachine) {
         Vec::new()
     } else if job.other_tables_from.is_some() {

@@ -2,11 +2,12 @@
 
 use crate::commands::migrate::job::Job;
 use crate::migrate::{Listed, Migration, Outcome};
-use crate::store::RedbFormat;
+use crate::model::Durability;
+use crate::store::{Format, RedbFormat};
 use crate::ui::failure::Failure;
 use crate::ui::report::migration::Migrated;
 use crate::ui::report::rollback::Rollback;
-use crate::ui::report::{Exit, findings, migration};
+use crate::ui::report::{Exit, durability, findings, migration};
 use crate::ui::session::{Answer, Session};
 
 /// The notes of a plan that only `-v` shows after the copy.
@@ -72,11 +73,21 @@ pub(super) fn report(
         Some(Exit::Findings) => findings::text(&findings, session.out),
         Some(_) => migration::losses_text(&migration.plan, session.err),
     };
+    let is_fastlog = job.request.to == Format::FastLog;
+    let level = is_fastlog.then(|| job.request.durability.unwrap_or_default());
+    if failure.is_none() || answer.is_plan {
+        answer.text += &durability::detail_line(level);
+    }
     if let Some(warning) = vote_warning {
         session.warn(warning, answer);
     }
     answer.exit = if job.request.has_warning(&findings) { Exit::Warnings } else { Exit::Ok };
-    answer.result = Some(Migrated { migration, unconfirmed, rollback });
+    answer.result = Some(Migrated {
+        migration,
+        unconfirmed,
+        rollback,
+        durability: level.map(Durability::as_i8),
+    });
     answer.findings = findings;
 }
 
@@ -99,10 +110,11 @@ fn shown_in_text(
     if job.has_assumed_target() {
         "a new log".clone_into(&mut plan.target);
     }
-    if let Some(Rollback { summary, reasons, .. }) = rollback {
-        plan.notes.push(format!("rollback: {summary}"));
-        if !session.out.is_brief {
-            plan.notes.extend_from_slice(reasons);
+    if let Some(rollback) = rollback {
+        let is_verbose = !session.out.is_brief;
+        plan.notes.push(format!("rollback: {}", rollback.sentence(is_verbose)));
+        if is_verbose {
+            plan.notes.extend(rollback.details());
         }
     }
     shown

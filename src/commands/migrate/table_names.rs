@@ -52,7 +52,7 @@ pub(super) fn add_written(
     }
 }
 
-fn listed(mut names: Vec<String>) -> Option<String> {
+pub(super) fn listed(mut names: Vec<String>) -> Option<String> {
     if let Some(more @ 1..) = names.len().checked_sub(NAMES_MAX) {
         names.splice(NAMES_MAX.., [format!("{more} more")]);
     }

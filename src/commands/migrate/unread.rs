@@ -89,7 +89,7 @@ pub(super) fn rollback_hints(
     let to_do = format!("add the record in which the application stores {}", fields.join(" and "));
     let mut hints = layout_file::steps(context, &request.redb, &to_do);
     hints.push(Step::say("or, with an adapter, let `export_to` write the application's store"));
-    hints.push(Step::say("if the application stores no such record, accept the loss instead:"));
+    hints.push(Step::say("if the application stores no such record, accept the loss instead"));
     hints
 }
 

@@ -18,7 +18,7 @@ use crate::ui::options::Options;
 use crate::ui::quote::{group_flag, quoted_path, redb_flags};
 use crate::ui::remedy::backup_step;
 use crate::ui::report::repaired::{Heading, Outcome};
-use crate::ui::report::{Exit, Sources, repaired, words};
+use crate::ui::report::{Exit, Sources, durability, repaired, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::{Rank, Step};
 
@@ -77,6 +77,7 @@ pub(super) fn write(
     let heading = Heading::Verdict { source: &from, out: &to, pointer: pointer.as_deref() };
     answer.text = repaired::report(heading, repair, account, advice, findings, session.out);
     answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
+    answer.text += &durability::note_line(salvage.durability());
     answer.is_plan = request.dry_run;
     answer.exit =
         if account.is_settled() { exit_of_repair(repair, salvage.as_ref()) } else { Exit::Partial };

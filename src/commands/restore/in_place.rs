@@ -15,12 +15,13 @@ use crate::store::unused_name;
 use crate::ui::changing::step_to_accept;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::opening::durability_at;
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy::beside;
 use crate::ui::report::changed::{later_files_words, lost_words};
 use crate::ui::report::table::detail;
-use crate::ui::report::{archive, findings, words};
+use crate::ui::report::{archive, durability, findings, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 use crate::vfs::Fs;
@@ -102,10 +103,15 @@ fn replace(
         let mut changed = Changed::planned(&change);
         changed.effect = Effect::AlreadyDone;
         in_place.report(changed, None, answer);
-        if has_skipped_files {
-            answer.text = format!("{}: nothing was changed\n", words::path(node));
-        }
-        answer.text += &archive::origin_detail(&done.provenance);
+        let (done_word, node) = (session.out.good("done"), words::path(node));
+        answer.text = if has_skipped_files {
+            format!("{node}: nothing was changed\n")
+        } else {
+            format!(
+                "{done_word}  {node} already has the files of the backup, so nothing was changed\n"
+            )
+        };
+        answer.text += &archive::origin_detail(&done.provenance, &done.restored.manifest);
     } else {
         in_place.fs = fs;
         let (changed, forgone) = in_place.execute(&change, allowed)?;
@@ -115,12 +121,17 @@ fn replace(
         if has_later_files && allowed.other_files {
             answer.text += &detail("discards", &later_files_words(change.later_files()));
         }
+        if dry_run {
+            answer.text += &durability::detail_line(durability_at(&in_place.fs, &path));
+        }
         in_place.report(changed, change.new_log_path(), answer);
     }
     if has_later_files && !allowed.other_files {
         let again = step_to_accept(allowed.and(Losses::OTHER_FILES), &session.context(node));
         let say = "before the node starts, move the files that the backup lacks to the old files";
-        answer.next.0.insert(0, Step { say: Some(say.to_owned()), ..again });
+        // In a dry run, the restore itself is the first step.
+        let position = usize::from(dry_run).min(answer.next.0.len());
+        answer.next.0.insert(position, Step { say: Some(say.to_owned()), ..again });
     }
     let restored = done.restored;
     answer.text += &findings::of_job(&restored.findings, session.out);

@@ -24,6 +24,7 @@ use crate::ui::opening::source_found;
 use crate::ui::options::Options;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::diagnosis::Diagnosis;
+use crate::ui::report::durability;
 use crate::ui::report::metrics::{self, Sample};
 use crate::ui::report::output::tell;
 use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithStart};
@@ -225,6 +226,9 @@ impl<'l> Listing<'l> {
         let is_one_line =
             session.flags.messages.quiet && findings.is_sound() && report.lets_start();
         let mut text = diagnosis.headline(paint);
+        if let Some(warning) = durability::warning(report.durability).filter(|_| !is_one_line) {
+            text += &format!("  {warning}\n");
+        }
         if !paint.is_brief {
             text += &details(options, diagnosis, &plan, elapsed_ms, paint);
         } else if !is_one_line {

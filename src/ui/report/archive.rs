@@ -2,9 +2,12 @@
 
 use std::path::PathBuf;
 
-use crate::backup::{GroupNote, Packed, Planned, Provenance, Restoration, Restored, Verdict};
+use crate::backup::{
+    GroupNote, Manifest, Packed, Planned, Provenance, Restoration, Restored, Verdict,
+};
 use crate::model::{Findings, GroupId};
 use crate::store::Recognised;
+use crate::ui::opening::shown_ownership;
 use crate::ui::report::table::detail;
 use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, findings, words};
@@ -21,7 +24,7 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
     // An archive that goes to standard output cannot be read back.
     let checked = if result.archive == "-" { "streamed" } else { "read back and compared" };
     let mut text = format!(
-        "{}  {} -> {}   {} in an archive of {}, {checked}\n",
+        "{}  {} -> {}   {} in an unencrypted archive of {}, {checked}\n",
         paint.good("done"),
         words::escaped_except_backslashes(source),
         words::escaped_except_backslashes(&result.archive),
@@ -56,7 +59,7 @@ fn own_scope_line(source: &str, provenance: &Provenance, log: &Recognised) -> St
         && provenance.scope.as_ref().is_some_and(|scope| scope.left_out_count == Some(0));
     if is_whole_directory {
         let source = words::escaped_except_backslashes(source);
-        scope = format!("all files in {source}; no snapshot or state machine was found there");
+        scope = format!("all files in {source}; {NO_STATE_FOUND}");
     }
     format!("      scope   {scope}\n")
 }
@@ -79,9 +82,31 @@ pub(crate) fn member_words(member: Option<&str>, is_by_name_only: bool) -> Strin
     }
 }
 
-fn origin_line(provenance: &Provenance) -> String {
+/// What raftlog knows of an application's directory that has only a log.
+pub(crate) const NO_STATE_FOUND: &str = "no snapshot or state machine was found there";
+
+/// Whether the backup has all files of a directory, although these are only a log and its settings.
+pub(crate) fn is_whole_directory(provenance: &Provenance, manifest: &Manifest) -> bool {
+    let Some(scope) = &provenance.scope else { return false };
+    scope.log_only && scope.left_out_count == Some(0) && !manifest.is_of_bare_log()
+}
+
+/// As [`scope_words`], for an archive that is read.
+fn stored_scope_words(provenance: &Provenance, manifest: &Manifest) -> Option<String> {
+    if is_whole_directory(provenance, manifest) {
+        return Some(format!(
+            "all files in {}; {NO_STATE_FOUND}",
+            words::escaped(&manifest.source)
+        ));
+    }
+    scope_words(provenance)
+}
+
+fn origin_line(provenance: &Provenance, manifest: &Manifest) -> String {
     let mut text = format!("      origin  {}\n", origin_words(provenance));
-    text.extend(scope_words(provenance).map(|scope| format!("      scope   {scope}\n")));
+    text.extend(
+        stored_scope_words(provenance, manifest).map(|scope| format!("      scope   {scope}\n")),
+    );
     text
 }
 
@@ -144,7 +169,7 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
     let description = &plan.description;
     text += &format!("      origin  {}\n", origin_words(&plan.provenance));
     text += &own_scope_line(source, &plan.provenance, description);
-    let layout = description.ownership.as_ref().map_or(String::new(), |layout| {
+    let layout = shown_ownership(description).map_or(String::new(), |layout| {
         let node = layout.node.as_deref().map_or(String::new(), |node| format!(" node {node}"));
         format!(" in a data directory of {}{}", layout.server.name(), words::escaped(&node))
     });
@@ -209,7 +234,7 @@ fn text_of_restore(
         words::escaped(contents),
         words::escaped(&manifest.source),
         words::escaped(&manifest.created_at),
-        provenance.map(origin_line).unwrap_or_default(),
+        provenance.map(|provenance| origin_line(provenance, manifest)).unwrap_or_default(),
         store,
         groups_text(&manifest.groups)
     );
@@ -234,14 +259,14 @@ pub(crate) fn in_place_text(archive: &str, done: &Restoration, paint: Paint) -> 
         words::escaped_except_backslashes(&result.target),
         files_text(result.files, done.links, result.bytes),
         detail("backup of", &made),
-        origin_detail(&done.provenance)
+        origin_detail(&done.provenance, manifest)
     )
 }
 
 /// The line about the node that a backup is from, among the details of a report.
-pub(crate) fn origin_detail(provenance: &Provenance) -> String {
+pub(crate) fn origin_detail(provenance: &Provenance, manifest: &Manifest) -> String {
     let mut text = detail("origin", &origin_words(provenance));
-    text.extend(scope_words(provenance).map(|scope| detail("scope", &scope)));
+    text.extend(stored_scope_words(provenance, manifest).map(|scope| detail("scope", &scope)));
     if provenance.files_only {
         text += &detail("store", FILES_ONLY);
     }

@@ -21,6 +21,9 @@ pub(crate) struct Migrated {
     /// For an application's log: which rollback from FastLog will work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rollback: Option<Rollback>,
+    /// For a fastlog target: the durability level with which it opens, which is -1, 0 or 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) durability: Option<i8>,
 }
 
 /// The lines that precede the result of a rollback, if the application may be unable to read it.

@@ -9,6 +9,7 @@ pub mod cluster;
 pub(crate) mod contents;
 pub(crate) mod diagnosis;
 pub mod difference;
+pub(crate) mod durability;
 mod entry_json;
 mod envelope;
 pub(crate) mod escapes;

@@ -286,7 +286,10 @@ fn compacted(group: &GroupView) -> Option<String> {
 }
 
 pub(super) fn member(server: &Server) -> String {
-    // Some logs have no addresses.
+    // Without an address, "1 voter" would read as a count.
+    if server.address.is_empty() {
+        return format!("node {}: {}", words::escaped(&server.id), server.suffrage.as_str());
+    }
     let parts = [server.id.as_str(), &server.address, server.suffrage.as_str()];
     let parts = parts.into_iter().filter(|part| !part.is_empty()).map(words::escaped);
     parts.collect::<Vec<_>>().join(" ")

@@ -19,37 +19,21 @@ pub(crate) struct Rollback {
     route: &'static str,
     /// Why `migrate` alone is not enough, and what to do.
     pub reasons: Vec<String>,
-    /// The same in one line.
+    /// Whether the rollback works, in one sentence.
     #[serde(skip)]
-    pub summary: String,
+    summary: String,
 }
 
 impl Rollback {
     pub fn new(gaps: &[RollbackGap]) -> Rollback {
-        let worst = gaps.iter().max_by_key(|gap| gap.route);
-        let cause =
-            worst.map(|gap| words::escaped_except_backslashes(&gap.cause)).unwrap_or_default();
-        let when =
-            if gaps.iter().all(|gap| gap.follows_purge) { " after a compaction" } else { "" };
-        let (route, summary) = match worst.map_or(RollbackRoute::Migrate, |gap| gap.route) {
-            RollbackRoute::Migrate if worst.is_some() => (
-                "migrate",
-                "`migrate --to redb`, unless the log is compacted beyond its snapshot".to_owned(),
-            ),
-            RollbackRoute::Migrate => ("migrate", "`migrate --to redb`".to_owned()),
-            RollbackRoute::Layout => (
-                "migrate-with-layout",
-                format!("`migrate` needs a layout file{when}, because {cause} (see docs/redb.md)"),
-            ),
-            RollbackRoute::Export => ("export-to", format!("only `export_to`{when}: {cause}")),
-            RollbackRoute::ImportAndExport => (
-                "export-to",
-                format!(
-                    "only `export_to`, and the adapter needs `import_from` instead of this conversion: {cause}"
-                ),
-            ),
+        let worst = gaps.iter().map(|gap| gap.route).max();
+        let route = match worst {
+            None | Some(RollbackRoute::Migrate) => "migrate",
+            Some(RollbackRoute::Layout) => "migrate-with-layout",
+            Some(RollbackRoute::Export | RollbackRoute::ImportAndExport) => "export-to",
         };
-        Rollback { route, reasons: gaps.iter().map(ToString::to_string).collect(), summary }
+        let reasons = gaps.iter().map(ToString::to_string).collect();
+        Rollback { route, reasons, summary: summary(worst, gaps).to_owned() }
     }
 
     /// The rollback of a FastLog, or with `with_redb` that of a redb log after its conversion.
@@ -61,18 +45,71 @@ impl Rollback {
         // This obstacle ends with the next start, so it does not change the route.
         if let Err(StoreError::Refused { what, way_out, .. }) = refuse_change(fs, opened) {
             rollback.summary =
-                format!("refused for now: {way_out}. After that, {}", rollback.summary);
+                format!("refused for now: {way_out}. After that, it {}", rollback.summary);
             rollback.reasons.insert(0, format!("a rollback is refused, because {what}; {way_out}"));
         }
         Some(rollback)
     }
 
+    /// The summary, which points to the reasons unless they follow.
+    pub fn sentence(&self, is_verbose: bool) -> String {
+        if is_verbose || self.reasons.is_empty() {
+            return self.summary.clone();
+        }
+        format!("{} (`inspect -v` says what to do)", self.summary)
+    }
+
+    /// The lines that `-v` adds.
+    pub fn details(&self) -> Vec<String> {
+        let mut lines = self.reasons.clone();
+        if !lines.is_empty() {
+            lines.push("see `raftlog explain rollback` and `raftlog explain layout`".to_owned());
+        }
+        lines
+    }
+
     /// The lines for `inspect`.
     pub fn text(&self, is_verbose: bool, paint: Paint) -> String {
-        let mut text = labelled(paint, "rollback", LABEL_COLUMNS, &self.summary);
-        for reason in self.reasons.iter().filter(|_| is_verbose) {
-            text += &labelled(paint, "", LABEL_COLUMNS, &words::escaped_except_backslashes(reason));
+        let mut text = labelled(paint, "rollback", LABEL_COLUMNS, &self.sentence(is_verbose));
+        for line in self.details().iter().filter(|_| is_verbose) {
+            text += &labelled(paint, "", LABEL_COLUMNS, &words::escaped_except_backslashes(line));
         }
         text
+    }
+}
+
+/// What the `gaps` mean for the operator. `worst` is the most demanding of their routes.
+fn summary(worst: Option<RollbackRoute>, gaps: &[RollbackGap]) -> &'static str {
+    let works_until_purge = gaps.iter().all(|gap| gap.follows_purge);
+    let works_after_vote = gaps.iter().all(|gap| gap.follows_term_without_vote);
+    let works_at_times = gaps.iter().all(|gap| gap.follows_purge || gap.follows_term_without_vote);
+    match worst {
+        None => "works, with `migrate --to redb`",
+        Some(RollbackRoute::Migrate) => {
+            "works, unless the application deletes entries beyond its snapshot"
+        }
+        Some(RollbackRoute::Layout) if works_until_purge => {
+            "works until the application deletes old entries; after that, raftlog asks where it \
+             records this"
+        }
+        Some(RollbackRoute::Layout) if works_after_vote => {
+            "works, unless the node is then in a term in which it has not voted"
+        }
+        Some(RollbackRoute::Layout) if works_at_times => {
+            "works, unless the application has deleted old entries or the node has not voted in \
+             its current term"
+        }
+        Some(RollbackRoute::Layout) => {
+            "needs facts about the application's records that its redb file does not show"
+        }
+        Some(RollbackRoute::Export) if works_until_purge => {
+            "works until the application deletes old entries; after that, only if the application \
+             calls `export_to`"
+        }
+        Some(RollbackRoute::Export) => "works only if the application calls `export_to`",
+        Some(RollbackRoute::ImportAndExport) => {
+            "works only if the application calls `export_to`, and the adapter needs `import_from` \
+             instead of this conversion"
+        }
     }
 }

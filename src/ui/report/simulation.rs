@@ -35,6 +35,10 @@ use observed::Observed;
 pub use page::page;
 pub(crate) use page::page_with;
 
+/// The conclusion for an operator who may have meant the engine of a server.
+const OTHER_ENGINE: &str =
+    "This table is for raftlog's FastLog. For Dkron Pro, add --engine raft-fastlog.";
+
 /// Width of the chart: the number of text columns between the marks of the slowest and the fastest
 /// mode.
 const CHART_COLUMNS: usize = 26;

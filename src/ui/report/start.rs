@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use crate::assess::{Assessment, Status};
 use crate::backup::{GroupNote, Manifest, Provenance};
+use crate::model::Durability;
 use crate::model::Rule;
 use crate::ui::options::{Options, WordedOption};
 use crate::ui::report::table::detail;
@@ -36,6 +37,9 @@ pub(crate) struct VerdictWithStart {
     /// Present if no record shows whether the entries before the first one were compacted or lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     compaction_unchecked: bool,
+    /// For a FastLog: the durability level with which it opens, which is -1, 0 or 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    durability: Option<i8>,
     /// What can be done. `repair --in-place` carries out the first option.
     options: Vec<WordedOption>,
     /// Only for a data directory: whether its server will start with all its data.
@@ -65,6 +69,12 @@ pub(crate) struct BackupNote {
     /// The sockets, pipes and devices of the source, which the archive does not contain.
     #[serde(skip)]
     skipped: Vec<String>,
+    /// See [`archive::is_whole_directory`].
+    #[serde(skip)]
+    is_whole_directory: bool,
+    /// The lines about its origin and its scope.
+    #[serde(skip)]
+    origin_detail: String,
     /// That of the only group; null if there are several, or if it has no entries.
     last_index: Option<u64>,
     groups: Vec<GroupNote>,
@@ -81,6 +91,8 @@ impl BackupNote {
             format: format.clone(),
             server: layout.as_ref().map(|layout| layout.product.clone()),
             node: layout.as_ref().and_then(|layout| layout.node.clone()),
+            is_whole_directory: archive::is_whole_directory(&provenance, manifest),
+            origin_detail: archive::origin_detail(&provenance, manifest),
             provenance,
             skipped: manifest.skipped_special_files().map(str::to_owned).collect(),
             last_index: groups
@@ -94,6 +106,7 @@ impl BackupNote {
     /// What was backed up, and when.
     pub(crate) fn verdict(&self) -> String {
         let kind = match archive::partial_kind(&self.provenance) {
+            Some(_) if self.is_whole_directory => "backup of all files in".to_owned(),
             Some(kind) => format!("{kind}, from"),
             None if self.provenance.files_only => "backup of the files in".to_owned(),
             None => "complete backup of".to_owned(),
@@ -104,7 +117,11 @@ impl BackupNote {
     /// The lines below the verdict: which node the backup is from, and what it has skipped.
     pub(crate) fn brief_lines(&self) -> String {
         const NAMES_MAX: usize = 5;
-        let mut text = format!("  {}\n", archive::origin_words(&self.provenance));
+        let mut text = format!("  {}", archive::origin_words(&self.provenance));
+        if self.is_whole_directory {
+            text += &format!("; {}", archive::NO_STATE_FOUND);
+        }
+        text.push('\n');
         text.extend(archive::left_out_words(&self.provenance).map(|files| format!("  {files}\n")));
         if self.provenance.files_only {
             text += &format!("  {}\n", archive::FILES_ONLY);
@@ -130,7 +147,7 @@ impl BackupNote {
         detail(
             "backup",
             &words::escaped(&format!("of {}{last}, made {}", self.source, self.created_at)),
-        ) + &archive::origin_detail(&self.provenance)
+        ) + &self.origin_detail
     }
 }
 
@@ -144,6 +161,7 @@ impl VerdictWithStart {
             voters: voters.as_str(),
             state_unchecked: report.is_state_unchecked,
             compaction_unchecked: !report.unexplained_starts.is_empty(),
+            durability: report.durability.map(Durability::as_i8),
             options: options.in_json(),
             backup: None,
             start: report.start.clone().map(|value| Advised { remedy: options.remedy(), value }),

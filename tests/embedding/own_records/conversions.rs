@@ -186,8 +186,8 @@ fn a_second_conversion_changes_only_what_an_option_asks_for() {
 fn inspect_has_the_details_of_the_rollback_before_and_after_the_conversion() {
     let case = field();
     case.says("inspect 03-bincode -v", 0, &["--redb-layout"]);
-    case.says("migrate 03-bincode --in-place", 0, &["needs a layout file", "docs/redb.md"]);
-    case.says("inspect 03-bincode -v", 0, &["needs a layout file", "--redb-layout"]);
+    case.says("migrate 03-bincode --in-place", 0, &["works until", "inspect -v"]);
+    case.says("inspect 03-bincode -v", 0, &["works until", "--redb-layout"]);
     // The only gap is the purge mark: "no vote" can be written.
     let plan = Tables::of("hazel-steady").node().report(0, "migrate n --dry-run");
     assert_eq!(plan["result"]["rollback"]["reasons"].as_array().unwrap().len(), 1, "{plan}");

@@ -99,18 +99,29 @@ impl Scope {
     pub(super) fn inferred(manifest: &Manifest) -> Option<Scope> {
         let format = Format::ALL.into_iter().find(|format| format.as_str() == manifest.format)?;
         let server = manifest.layout.as_ref().and_then(|layout| Owner::with_id(&layout.product));
-        let anchor = format!("{DATA_NAME}/{ANCHOR_FILE}");
-        let log_only = manifest.directories.is_empty()
-            || manifest.files.iter().any(|file| file.path == anchor);
+        let log_only = manifest.is_of_bare_log();
         may_be_application(format, server).then(|| Scope { log_only, ..Scope::default() })
     }
 
     /// The note for a log from which the application cannot rebuild what was left out.
-    pub(super) fn note_for_purged_log(&self) -> Option<Finding> {
-        let found = "the log is purged, so the node also needs the application's state, which this \
-            backup may lack";
+    pub(super) fn note_on_state(&self, is_purged: bool) -> Option<Finding> {
+        let found = if is_purged {
+            "the log is purged, so the node also needs the application's state, which this backup \
+             may lack"
+        } else {
+            "the log has no entries; if the application has state elsewhere, back that up too"
+        };
         let note = Finding::note(Rule::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Info);
         (self.log_only || !self.left_out.is_empty()).then_some(note)
+    }
+}
+
+impl Manifest {
+    /// Whether the source was a log file or a FastLog, and not a directory around the log.
+    #[doc(hidden)]
+    pub fn is_of_bare_log(&self) -> bool {
+        let anchor = format!("{DATA_NAME}/{ANCHOR_FILE}");
+        self.directories.is_empty() || self.files.iter().any(|file| file.path == anchor)
     }
 }
 

@@ -28,6 +28,12 @@ pub(super) fn is_trimmed(store: &dyn Store) -> bool {
     groups.iter().any(|group| first_index(store, group).is_none_or(|first| first > LogIndex(1)))
 }
 
+/// Whether a group is known to begin after its first entry. An empty log may never have had one.
+pub(super) fn has_removed_entries(store: &dyn Store) -> bool {
+    let groups = store.groups().unwrap_or_default();
+    groups.iter().any(|group| first_index(store, group).is_some_and(|first| first > LogIndex(1)))
+}
+
 /// The index at which the log of `group` begins, or at which an empty log continues, if it is known.
 fn first_index(store: &dyn Store, group: &GroupId) -> Option<LogIndex> {
     let state = store.state(group).ok()?;

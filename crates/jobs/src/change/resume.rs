@@ -103,7 +103,12 @@ impl Lease<'_> {
             return Err(Error::KeptChanged { command: journal.command });
         }
         if dry_run {
-            return Ok(Changed::recorded(&change, Effect::Planned));
+            let mut planned = Changed::recorded(&change, Effect::Planned);
+            // The recorded conditions are those for the new files.
+            if matches!(direction, Direction::Old) {
+                planned.conditions.clear();
+            }
+            return Ok(planned);
         }
         let (running, done, effect) = match direction {
             Direction::New => (Status::Applying, Status::Applied, Effect::Applied),

@@ -295,7 +295,8 @@ impl Gate<'_> {
                 // The node has none of these errors, so they may be real, and its files may be the better ones.
                 judged.forgone.is_uncertain |=
                     is_as_backed_up && !before.read.is_empty() && !judged.forgone.is_node_damaged;
-                let conditions = procedures::for_older_files(&before, after.furthest(), &judged);
+                let conditions =
+                    procedures::for_older_files(node, &before, after.furthest(), &judged);
                 judged.change.conditions.extend(conditions);
                 if is_backup && !judged.forgone.is_node_damaged {
                     judged.converts_back = judged.format_to_convert_back(self.fs.as_ref(), &before);

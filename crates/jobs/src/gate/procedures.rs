@@ -1,7 +1,8 @@
 //! What the operator must observe after a change, whichever command has made it.
 
-use crate::change::Lineage;
+use crate::change::{Lineage, Node};
 use crate::gate::Judged;
+use crate::gate::undo::position;
 use crate::model::change::Losses;
 use crate::node::logs::{NodeLogs, ReadLog};
 use crate::node::{Log, NodeState};
@@ -23,12 +24,17 @@ pub const COMPARE_GROUPS: &str = "This node may have the only copy of one of its
 pub const COMPARE_UNKNOWN_GROUPS: &str = "If the application has several Raft groups, this node may have the only \
     copy of one, so run `raftlog compare` with all nodes before you empty it";
 
+const NOTHING_LOST: &str = "The restore loses no entry and no vote. Start the node with the build or the \
+    configuration that it had at the time of the backup";
+
 /// When it is safe to start a node that gets files from an earlier time.
 pub(super) fn for_older_files(
+    node: &Node,
     before: &NodeLogs,
     after: Option<&ReadLog>,
-    Judged { change, forgone, .. }: &Judged,
+    judged: &Judged,
 ) -> Vec<String> {
+    let Judged { change, forgone, .. } = judged;
     let is_backup = matches!(change.lineage, Lineage::Backup { .. });
     let is_rollback = change.lineage == Lineage::Earlier && forgone.losses() != Losses::NONE;
     if !is_backup && !is_rollback {
@@ -44,6 +50,9 @@ pub(super) fn for_older_files(
         _ if has(Voters::Sole) && !forgone.is_uncertain => return Vec::new(),
         _ => String::new(),
     };
+    if is_backup && keeps_position(node, before, after, judged) {
+        return vec![NOTHING_LOST.to_owned()];
+    }
     let (question, all, exception) = if is_backup {
         (
             "Have other voters run since the backup?",
@@ -67,6 +76,23 @@ pub(super) fn for_older_files(
         conditions.push(COMPARE_GROUPS.to_owned());
     }
     conditions
+}
+
+/// Whether the new files have exactly the entries and the vote that the node last had. A node that is
+/// behind its backup, or that an earlier change has set back, has already lost some.
+fn keeps_position(
+    node: &Node,
+    before: &NodeLogs,
+    after: Option<&ReadLog>,
+    judged: &Judged,
+) -> bool {
+    let ([before], Some(after)) = (before.read.as_slice(), after) else { return false };
+    let is_intact = !judged.has_errors && !judged.forgone.is_node_damaged;
+    let was_only_converted = node.changes().iter().all(|change| change.journal.is_conversion());
+    is_intact
+        && was_only_converted
+        && judged.forgone.losses() == Losses::NONE
+        && position([&before.node]) == position([&after.node])
 }
 
 /// Ends `conditions` with what `server` needs after it has gone back to an earlier state.

@@ -37,6 +37,7 @@ use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
 use crate::model::Severity;
 use crate::model::change::Losses;
 use crate::rehearsal::SOURCE_BYTES_MAX;
+use crate::source::fastlog_behind;
 use crate::store::journal::Status;
 use crate::store::open::app_files::is_same_place;
 use crate::store::target::Target;
@@ -137,7 +138,7 @@ impl Conversion {
         has_durability && has_path && has_state && is_intact
     }
 
-    /// Converts the node at `path`, which is its data directory or its log.
+    /// Converts the node at `path`, which is its data directory, its log or its placeholder.
     ///
     /// # Errors
     /// See [`Error`].
@@ -156,6 +157,8 @@ impl Conversion {
             .into());
         }
         let fs = &with_strict_reads(fs);
+        let fastlog = fastlog_behind(fs, path);
+        let path = fastlog.as_deref().unwrap_or(path);
         let dry_run = self.request.dry_run;
         let open = &self.open_options();
         let mut lease = Lease::take(self.prepare(Node::at(fs, path, open)?), clock)?;

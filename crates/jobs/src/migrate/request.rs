@@ -19,7 +19,7 @@ use crate::model::{Code, Durability, Finding, Findings, GroupId, Rule, Severity,
 use crate::node::advise;
 use crate::store::embedded::{Forecast, NamedKey, RollbackGap};
 use crate::store::redb::described::LogLayout;
-use crate::store::servers::UNKNOWN_PROGRAM;
+use crate::store::servers::{UNKNOWN_PROGRAM, may_be_application};
 use crate::store::target::Target;
 use crate::store::{
     Format, Input, OpenOptions, OpenStore, Recognised, RedbFormat, RedbSchema, SinkOptions,
@@ -389,6 +389,10 @@ impl Request {
     fn note_about_format(&self, opened: Input<'_>) -> Option<String> {
         let by_format = UNKNOWN_PROGRAM.store(opened.store.format()).and(Some(UNKNOWN_PROGRAM));
         let server = opened.description.server().or(by_format)?;
+        // A name such as raft/raft.db does not make an application's log that of a server.
+        if may_be_application(opened.store.format(), Some(server)) {
+            return None;
+        }
         let name = server.name;
         let to = self.to;
         let note = match server.reads(to) {

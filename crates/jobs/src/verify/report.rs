@@ -35,6 +35,9 @@ pub struct Report {
     /// The first index of each log of an application whose earlier entries may be compacted or lost.
     #[doc(hidden)]
     pub unexplained_starts: Vec<crate::model::LogIndex>,
+    /// The level with which a FastLog opens.
+    #[doc(hidden)]
+    pub durability: Option<crate::model::Durability>,
     /// Whether the log is read with a layout that is a guess, does not fit, or lacks the vote.
     #[doc(hidden)]
     pub has_unconfirmed_layout: bool,

@@ -28,7 +28,8 @@ fn store_at(source: &Path) -> Option<Recognised> {
 /// One of the `writable` formats for `source`, if possible another one that its server opens, and
 /// what the operator must know before copying the example.
 pub fn example_for(source: &Path, writable: &[String]) -> (Format, Vec<String>) {
-    let Some(found) = store_at(source) else { return (Format::FastLog, Vec::new()) };
+    let any_format = format!("--to accepts {}; for example:", writable.join(", "));
+    let Some(found) = store_at(source) else { return (Format::FastLog, vec![any_format]) };
     let server = found.server().filter(|it| it.is_known && it.store(found.format).is_some());
     let stores = server.map(|it| it.log.stores).unwrap_or_default();
     let is_writable = |format: &Format| writable.iter().any(|name| name == format.as_str());
@@ -38,8 +39,11 @@ pub fn example_for(source: &Path, writable: &[String]) -> (Format, Vec<String>) 
     let users = stores.iter().map(|it| format!("{} is used {}", it.format, it.opened));
     let risks = RISKS.iter().chain(PRECAUTIONS).filter(|_| format == Format::RaftFastlog);
     let mut notes: Vec<String> = users.chain(risks.map(|&risk| risk.to_owned())).collect();
-    if (found.format, format) == (Format::FastLog, Format::Redb) {
-        notes.push("the log is already a FastLog; --to redb is the rollback".to_owned());
-    }
+    notes.push(if (found.format, format) == (Format::FastLog, Format::Redb) {
+        "the log is already a FastLog, and needs no conversion. Only for the rollback to redb:"
+            .to_owned()
+    } else {
+        any_format
+    });
     (format, notes)
 }

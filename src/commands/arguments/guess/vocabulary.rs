@@ -90,6 +90,22 @@ pub const NOTES: &[(&str, &str, &str)] = &[
         "duration seconds time",
         "the experiment runs for about a simulated minute; --rate sets its load",
     ),
+    (
+        "simulate",
+        "threshold interval batch flush-policy flush-interval",
+        "for a batch of 100 entries or 50 ms, use --flush batch:100,50",
+    ),
+    (
+        "inspect dump",
+        "segments segment frames pages",
+        "`raftlog inspect PATH --records` lists the records of each file, with their offsets",
+    ),
+    (
+        "migrate",
+        "segment segments",
+        "the application sets the size of segments when it opens the log; to convert it, use \
+         `raftlog migrate SRC DST`",
+    ),
     ("simulate", "group", "the experiment uses the longest group of the log"),
     ("backup migrate restore", "verify check checksum", "the result is always verified"),
     ("backup", "gzip zstd compress c z", "to compress, end the name in .tar.gz or .tar.zst"),

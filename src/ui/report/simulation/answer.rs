@@ -18,7 +18,7 @@ use crate::ui::report::simulation::{
     advice, clusters, experiment, is_raft_fastlog, narrow_table, wrapped,
 };
 use crate::ui::report::table::labelled;
-use crate::ui::report::{Paint, words};
+use crate::ui::report::{Paint, durability, words};
 
 /// Which level suits the log on the disk.
 #[derive(Serialize, JsonSchema)]
@@ -86,6 +86,9 @@ impl Answer {
         let speed_basis = speed_basis(result, setting, &levels, &disk);
         let is_intact = is_kept && broken.is_empty();
         let (mut cautions, details) = advice_for(result, setting, &levels);
+        if let Some(warning) = durability::warning(setting.durability) {
+            cautions.insert(0, format!("Your log is set to {warning}."));
+        }
         let conclusion = conclusion(outcome, setting, &levels, is_intact);
         let advice = [conclusion].into_iter().chain(cautions.clone()).chain(details).collect();
         let warnings = notes.iter().filter(|note| note.about == "warning");
@@ -234,8 +237,7 @@ fn conclusion(outcome: &Outcome, setting: &Setting, levels: &[Level], is_intact:
     } else if let Some(other) = other {
         format!("This table does not apply to {other}: it is for applications that embed FastLog.")
     } else if setting.raft_fastlog_command.is_some() {
-        "This table is for FastLog, but a server's --raft-duration is a setting of raft-fastlog."
-            .to_owned()
+        super::OTHER_ENGINE.to_owned()
     } else {
         advice::for_fastlog(levels)
     }
@@ -246,6 +248,7 @@ fn verdict(result: &Simulated, setting: &Setting, is_intact: bool) -> String {
     let engine = if is_raft_fastlog(result) { result.engine } else { "FastLog" };
     let sample = if setting.is_short_run { " (more with --details)" } else { "" };
     match is_intact {
+        true if result.images_recovered == 0 => "No crash was simulated.".to_owned(),
         true => format!("{engine} kept its guarantees in {crashes}{sample}."),
         false => format!("{engine} broke its guarantees in some of {crashes}:"),
     }

@@ -43,6 +43,8 @@ pub(crate) struct Setting {
     pub log: Option<(String, LogSample)>,
     /// The format of that store.
     pub format: Option<Format>,
+    /// The level with which that store opens, if it is a FastLog.
+    pub durability: Option<crate::model::Durability>,
     pub measured: Option<Measured>,
     /// The name of the store's server, if it cannot use the simulated engine.
     pub other_server: Option<&'static str>,

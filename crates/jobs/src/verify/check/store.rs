@@ -149,6 +149,7 @@ impl Check<'_> {
         if source.description.is_of_application() {
             report.unexplained_starts = node.logs.iter().filter_map(unexplained_start).collect();
         }
+        report.durability = source.store.durability();
         report.saving = compact::saving_of(fs, source);
         if self.request.with_sizes {
             report.sizes = Some(sizes(fs, source, &node.logs));

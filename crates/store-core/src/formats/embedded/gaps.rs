@@ -47,6 +47,9 @@ pub struct RollbackGap {
     pub route: RollbackRoute,
     /// Whether a rollback works until entries have been purged from the FastLog.
     pub follows_purge: bool,
+    /// Whether a rollback works unless the node has not voted in its current term.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_term_without_vote: bool,
     /// What raftlog does not know, or cannot write.
     pub cause: String,
     advice: String,
@@ -78,7 +81,14 @@ impl fmt::Display for RollbackGap {
 impl RollbackGap {
     /// A gap that prevents every rollback. `advice` says what to do.
     pub fn new(route: RollbackRoute, cause: String, advice: &str) -> RollbackGap {
-        RollbackGap { route, follows_purge: false, cause, advice: advice.to_owned(), role: None }
+        RollbackGap {
+            route,
+            follows_purge: false,
+            follows_term_without_vote: false,
+            cause,
+            advice: advice.to_owned(),
+            role: None,
+        }
     }
 
     /// The same gap, for a rollback that works until entries have been purged.
@@ -196,6 +206,7 @@ impl GroupLayout {
                 route: RollbackRoute::Layout,
                 role: Some(role.to_owned()),
                 follows_purge: matches!(record, Record::Purged | Record::Snapshot),
+                follows_term_without_vote: false,
                 cause: format!("the key of the record `{role}` cannot be determined from the file"),
                 advice: format!(
                     "look it up in the application's source, and add --redb-key {role}=KEY to the \
@@ -363,7 +374,11 @@ impl<'d> Departure<'d> {
             for gap in description.gaps(&state, &|index| entry_at(source, group, index)) {
                 let lacks_field =
                     RollbackGap::new(RollbackRoute::Layout, gap.cause.clone(), &gap.advice());
-                gaps.push(RollbackGap { follows_purge: gap.follows_purge(), ..lacks_field });
+                gaps.push(RollbackGap {
+                    follows_purge: gap.follows_purge(),
+                    follows_term_without_vote: gap.follows_term_without_vote,
+                    ..lacks_field
+                });
             }
         } else if let Some(layout) = GroupLayout::of(&state) {
             let is_unknown = |gap: &RollbackGap| {

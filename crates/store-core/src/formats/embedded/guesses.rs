@@ -99,10 +99,15 @@ impl GroupLayout {
             "raftlog cannot determine where the application stores these records: {}",
             roles.join(", ")
         );
+        let meanings: Vec<&str> = guessed.iter().map(|record| meaning(*record)).collect();
+        let wanted: Vec<String> =
+            roles.iter().map(|role| format!("--redb-key {role}=KEY")).collect();
         let mut advice = format!(
-            "pass the layout of a node that has stored them in redb to --redb-layout, or specify \
-             each as ROLE=KEY or ROLE=TABLE/KEY{}. Only if the application's source has the tables \
-             {} and these keys, add {}",
+            "look up the key of {} in the application's source, and add {}{}. Or pass the layout \
+             of a node that has stored them in redb to --redb-layout. Only if the application's \
+             source has the tables {} and these keys, add {}",
+            meanings.join(" and of "),
+            wanted.join(" "),
             self.option_advice(),
             tables.join(", "),
             flags.join(" ")
@@ -131,3 +136,14 @@ impl GroupLayout {
 
 /// The documented key in which a store of raft-rs records its last compacted entry.
 pub(super) const SNAPSHOT_METADATA: &[u8] = b"snapshot_metadata";
+
+/// What the application stores in `record`, for a reader who does not know raftlog's roles.
+fn meaning(record: Record) -> &'static str {
+    match record {
+        Record::Vote => "the vote",
+        Record::Committed => "the commit index",
+        Record::Purged => "the last deleted entry",
+        Record::Members => "the members",
+        Record::Snapshot => "the snapshot",
+    }
+}

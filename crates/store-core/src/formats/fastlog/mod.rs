@@ -21,7 +21,7 @@ pub use driver::FastLogDriver;
 pub use raftlog_fastlog::format::ANCHOR_FILE;
 pub use read::FastLogStore;
 #[doc(hidden)]
-pub use recognise::is_archive;
+pub use recognise::{durability_of, is_archive};
 pub use recognise::{is_part, recognise};
 pub use salvage::FastLogSalvage;
 pub use write::FastLogSink;

@@ -8,8 +8,11 @@ use std::path::{Path, PathBuf};
 use crate::api::{StoreError, io_error};
 use crate::formats::content::SEGMENTS_PROBED;
 use crate::formats::fastlog::ANCHOR_FILE;
-use crate::io::files::has_bytes_at;
-use raftlog_fastlog::format::{ANCHOR_MAGIC, PAGE_BYTES, SEGMENT_MAGIC, SEGMENT_SUFFIX, SegmentNo};
+use crate::io::files::{bytes_at, has_bytes_at};
+use raftlog_fastlog::format::{
+    ANCHOR_MAGIC, Anchor, PAGE_BYTES, SECTOR_BYTES, SEGMENT_MAGIC, SEGMENT_SUFFIX, SegmentNo,
+};
+use raftlog_model::Durability;
 use raftlog_vfs::Fs;
 
 /// The evidence that `dir` is a FastLog store, as lines of text; `None` if it is not one.
@@ -48,6 +51,18 @@ pub(super) fn evidence_in(
         }
     }
     Ok((!evidence.is_empty()).then_some(evidence))
+}
+
+/// The level with which the log in `dir` opens, without reading the log. `None` if `dir` has no
+/// valid anchor.
+pub fn durability_of(fs: &dyn Fs, dir: &Path) -> Option<Durability> {
+    let path = dir.join(ANCHOR_FILE);
+    let read_slot = |slot: u64| {
+        let sector = bytes_at(fs, &path, slot * PAGE_BYTES, SECTOR_BYTES).ok()??;
+        Anchor::decode(sector.as_slice().try_into().ok()?, slot).ok()
+    };
+    let newest = (0..2).filter_map(read_slot).max_by_key(|anchor| anchor.counter)?;
+    Some(newest.settings.level)
 }
 
 /// Whether `dir` holds the archived segments of one log. Such a directory is named after the log's

@@ -193,7 +193,7 @@ pub(super) fn print(
     let mut head = vec![
         "Where this redb file keeps its Raft log. Pass this file to any command with --redb-layout."
             .to_owned(),
-        "docs/redb.md explains each line.".to_owned(),
+        "The topic `layout` of raftlog's `explain` describes each line.".to_owned(),
     ];
     if !doubts.is_empty() {
         head.push(

@@ -18,11 +18,20 @@ pub(in crate::formats) struct LayoutGap {
     is_absent: bool,
     /// Whether the entries lack the field, and not a record.
     is_of_rows: bool,
+    /// Whether only a node that has not voted in its current term needs the field.
+    pub follows_term_without_vote: bool,
 }
 
 impl LayoutGap {
     fn new(role: Role, cause: String) -> LayoutGap {
-        LayoutGap { cause, role, field: "STEPS".to_owned(), is_absent: false, is_of_rows: false }
+        LayoutGap {
+            cause,
+            role,
+            field: "STEPS".to_owned(),
+            is_absent: false,
+            is_of_rows: false,
+            follows_term_without_vote: false,
+        }
     }
 
     fn absent(role: Role) -> LayoutGap {
@@ -47,7 +56,7 @@ impl LayoutGap {
                 .to_owned();
         }
         let advice = format!(
-            "in a layout file (see docs/redb.md), add `{} = \"{}\"` to its [[record]], and pass \
+            "in a layout file, add `{} = \"{}\"` to its [[record]], and pass \
              that file to --redb-layout",
             self.role.as_str(),
             self.field
@@ -140,7 +149,11 @@ impl RecordedLayout {
             && vote.none.is_none()
         {
             let field = format!("{vote}, none VALUE");
-            gaps.push(LayoutGap { field, ..LayoutGap::new(Role::Vote, cause) });
+            gaps.push(LayoutGap {
+                field,
+                follows_term_without_vote: true,
+                ..LayoutGap::new(Role::Vote, cause)
+            });
         }
         gaps
     }
