@@ -10,6 +10,7 @@ use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::model::remedy::Advice;
 use crate::model::{Order, Remedy, Severity};
+use crate::store::redb::SignOfNoGroup;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts;
@@ -22,7 +23,7 @@ use crate::ui::plan::{self, ClusterPlan};
 use crate::ui::quote::group_flag;
 use crate::ui::remedy;
 use crate::ui::report::cluster::brief;
-use crate::ui::report::{Exit, Sources, cluster, words};
+use crate::ui::report::{Exit, Source, Sources, cluster, words};
 use crate::ui::session::Session;
 use crate::ui::step::{Next, Rank, Step};
 use crate::vfs::{FileKind, Metadata};
@@ -152,6 +153,7 @@ pub fn open_and_compare(
     without_summary: Kind,
 ) -> Result<Compared> {
     let (paths, mut seeing) = (&arguments.nodes, session.clone());
+    let mut without_entries = Vec::new();
     let mut described: Vec<_> = paths.iter().map(|path| source_at(path)).collect();
     let mut nodes = Vec::new();
     // The files in a backup get their identities from it, so only its own shows that it is given twice.
@@ -162,6 +164,9 @@ pub fn open_and_compare(
     for (path, source) in paths.iter().zip(&mut described) {
         let node;
         (node, *source) = seeing.open_node(path);
+        if may_have_no_group(&seeing, &node, source) {
+            without_entries.push(path);
+        }
         nodes.push(node);
         if session.interruption.exit().is_some() {
             break;
@@ -196,6 +201,11 @@ pub fn open_and_compare(
         let path = paths.first().map_or(Path::new(""), PathBuf::as_path);
         errors::for_compare(error, &session.context(path))
     })?;
+    for path in without_entries {
+        if comparison.include_without_groups(&path.to_string_lossy()) {
+            nodes.retain(|node| node.name != *path);
+        }
+    }
     // No step can change a file in an archive.
     for backup in nodes.iter().filter(|node| node.home.is_some()) {
         comparison.outcome.findings.update(|finding| {
@@ -206,6 +216,13 @@ pub fn open_and_compare(
         });
     }
     Ok(Compared { comparison: Some(comparison), nodes })
+}
+
+/// Whether `node` was not opened only because its redb file has no entries of any group.
+fn may_have_no_group(session: &Session, node: &Given, source: &Source) -> bool {
+    let [file] = source.files.as_slice() else { return false };
+    node.read.as_ref().is_err_and(|failure| failure.kind == Kind::NotFound)
+        && SignOfNoGroup::of(session.fs.as_ref(), Path::new(&file.path)).is_some()
 }
 
 /// The failure if none of the `nodes` can be opened.

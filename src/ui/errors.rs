@@ -16,7 +16,7 @@ use crate::model::remedy::Remedy;
 use crate::model::{Code, FaultKind, Finding, Findings, GroupId, IoError};
 use crate::store::detect::Packing;
 use crate::store::open::{Cause, recognise};
-use crate::store::redb::possible_logs;
+use crate::store::redb::{SignOfNoGroup, possible_logs};
 use crate::store::servers;
 use crate::store::target::{CHANGES_FOLDER, INSIDE, partial_of};
 use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError, unused_name};
@@ -355,7 +355,7 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
                        the formats that it reads";
             formats.say = Some(say.to_owned());
         }
-        let failure = failure.hints(with_each_table(path, context)).hints([formats]);
+        let failure = failure.hints(ways_to_find_log(path, context)).hints([formats]);
         failure.hints(if_lost.iter().copied().map(Step::say))
     } else if recognise(&context.fs, &context.path, &OpenOptions::default()).is_ok() {
         // `--from` names the wrong format.
@@ -460,6 +460,25 @@ pub fn with_archives(fs: &Arc<dyn Fs>, dir: &Path) -> Option<Step> {
         "specify the archive files instead of their directory",
         format!("raftlog verify {paths}"),
     ))
+}
+
+/// The hints for a redb file in which no log was found.
+fn ways_to_find_log(path: &Path, context: &Context) -> Vec<Step> {
+    let say = "if all replicas have moved away from this node, save the output of `inspect --layout` \
+               for another node as raft.layout, and pass that file to --redb-layout";
+    let is_file = context.fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
+    if !is_file || context.has_flag("--redb-layout") {
+        return with_each_table(path, context);
+    }
+    match SignOfNoGroup::of(context.fs.as_ref(), path) {
+        Some(SignOfNoGroup::EmptyTables) => {
+            vec![Step::both(say, context.without_tables("--redb-layout raft.layout"))]
+        }
+        Some(SignOfNoGroup::NoEntries) => {
+            with_each_table(path, context).into_iter().chain([Step::say(say)]).collect()
+        }
+        None => with_each_table(path, context),
+    }
 }
 
 /// The command again, with each of the tables in a redb file that may be a log.

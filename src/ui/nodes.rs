@@ -11,6 +11,7 @@ use crate::archive::FileReader;
 use crate::compare::nodes::{ClusterStatus, Compared, Untold, UntoldKind};
 use crate::compare::summary::{BYTES_MAX, NoSummary, Summary};
 use crate::model::Order;
+use crate::store::embedded::records_only_tables;
 use crate::store::{OpenStore, Owner};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
@@ -299,6 +300,8 @@ impl Session {
     /// Reads the redb logs among `nodes` with the layout that another node records.
     pub fn share_layout(&self, nodes: &mut [Given]) -> Result<()> {
         let logs = nodes.iter_mut().filter_map(|node| match (&node.reached, &mut node.read) {
+            // It has no entries for which the others would have to give up their decoding.
+            (_, Ok(Stored::Opened(opened))) if records_only_tables(opened.store.as_ref()) => None,
             (Some(reached), Ok(Stored::Opened(opened))) => Some((reached, &mut **opened)),
             _ => None,
         });

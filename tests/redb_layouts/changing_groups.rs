@@ -19,22 +19,23 @@ use super::tables::{Cell, Contents, Type};
 use crate::embedding::{Types, block_on, log_id};
 use crate::support::case::Case;
 
-const CONVERT: &str = "migrate n --to fastlog --in-place --other-tables-to n/state.redb";
-const ROLL_BACK: &str = "migrate n --to redb --in-place --other-tables-from n/state.redb";
+pub(super) const CONVERT: &str = "migrate n --to fastlog --in-place --other-tables-to n/state.redb";
+pub(super) const ROLL_BACK: &str =
+    "migrate n --to redb --in-place --other-tables-from n/state.redb";
 const FIELD_ROLL_BACK: &str = "migrate n1 --to redb --in-place --other-tables-from n1/state.redb";
 const FASTLOG: &str = "n/raft.redb.fastlog";
-const GROUPINGS: [Grouping; 3] =
+pub(super) const GROUPINGS: [Grouping; 3] =
     [Grouping::TablesPerGroup, Grouping::Tuples, Grouping::TablePerRecord];
 
-fn store(grouping: Grouping, mark: MarkEncoding) -> RaftRsStore {
+pub(super) fn store(grouping: Grouping, mark: MarkEncoding) -> RaftRsStore {
     RaftRsStore { has_machine: true, ..RaftRsStore::plain(grouping, mark) }
 }
 
-fn aged(group: u64) -> History {
+pub(super) fn aged(group: u64) -> History {
     History::after(Some(group), (40, 6), 3)
 }
 
-fn node(store: &RaftRsStore, histories: &[History]) -> Case {
+pub(super) fn node(store: &RaftRsStore, histories: &[History]) -> Case {
     let case = Case::empty();
     fs::create_dir(case.path("n")).unwrap();
     store.files(histories).contents.write(&case.path("n/raft.redb"));
@@ -48,7 +49,7 @@ fn converted(store: &RaftRsStore) -> Case {
     case
 }
 
-fn builder(case: &Case) -> Builder<LogStore> {
+pub(super) fn builder(case: &Case) -> Builder<LogStore> {
     LogStore::builder(case.path(FASTLOG)).other_tables_to(case.path("n/state.redb"))
 }
 
@@ -68,7 +69,7 @@ fn install(log: &LogStore, group: u64, index: u64, data: &[u8]) -> History {
     History::after(Some(group), (index, 7), 0)
 }
 
-fn split_off(groups: &Groups<LogStore>, group: u64) -> History {
+pub(super) fn split_off(groups: &Groups<LogStore>, group: u64) -> History {
     install(&groups.create(&group.to_string()).unwrap(), group, 9, b"")
 }
 
@@ -78,9 +79,16 @@ fn create_empty(groups: &Groups<LogStore>, group: u64) -> History {
 }
 
 #[track_caller]
-fn assert_rolls_back(case: &Case, code: i32, store: &RaftRsStore, histories: &[History]) {
+pub(super) fn assert_rolls_back(
+    case: &Case,
+    code: i32,
+    store: &RaftRsStore,
+    histories: &[History],
+) {
     let forecast = &case.report(0, "inspect n")["result"]["rollback"];
-    assert_eq!(*forecast, json!({"route": "migrate", "reasons": []}), "{store:?}");
+    assert_eq!(forecast["route"], "migrate", "{store:?}");
+    let reasons = forecast["reasons"].as_array().unwrap();
+    assert_eq!(reasons.len(), usize::from(code == 3), "{reasons:?} {store:?}");
     case.raftlog(code, ROLL_BACK);
     let mut found = Contents::read(&case.path("n/raft.redb"), &[]);
     store.normalise(histories, &mut found);
@@ -236,6 +244,46 @@ fn a_split_leaves_no_purge_mark_to_the_state_machine() {
     }
 }
 
+/// A node that was converted side by side, and whose redb build has then written these `histories`.
+fn beside_its_conversion(store: &RaftRsStore, histories: &[History]) -> Case {
+    let case = node(store, &[aged(1), aged(2)]);
+    case.raftlog(0, &format!("migrate n {FASTLOG} --to fastlog --other-tables-to n/state.redb"));
+    case.remove("n/raft.redb");
+    store.files(histories).contents.write(&case.path("n/raft.redb"));
+    case
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_node_that_has_run_on_redb_does_not_get_the_state_from_its_earlier_conversion() {
+    let store = store(Grouping::Tuples, MarkEncoding::Metadata);
+    let case = beside_its_conversion(&store, &[History::after(Some(1), (70, 7), 3), aged(2)]);
+    let before = fs::read(case.path("n/raft.redb")).unwrap();
+    for more in ["", "--dry-run", "--allow-loss other-tables"] {
+        let wanted = ["already runs on redb", FASTLOG, "n/state.redb", "outdated"];
+        case.says(&format!("{ROLL_BACK} {more}"), 12, &wanted);
+    }
+    assert_eq!(fs::read(case.path("n/raft.redb")).unwrap(), before);
+    case.says("verify n", 0, &["n/raft.redb is the current log if"]);
+    case.run(0, &format!("mkdir away && mv {FASTLOG} n/state.redb away && raftlog verify n"));
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn the_tables_of_a_redb_source_are_replaced_on_request_but_not_by_a_hint() {
+    let store = store(Grouping::Tuples, MarkEncoding::Metadata);
+    let case = beside_its_conversion(&store, &[aged(1), aged(2)]);
+    let copy = "migrate n/raft.redb copy.redb --to redb";
+    let join = format!("{copy} --other-tables-from n/state.redb");
+    let (_, errors) = case.raftlog(12, &join);
+    let commands = errors.lines().filter_map(|line| line.split_once("raftlog migrate "));
+    let commands = Vec::from_iter(commands.map(|(_, rest)| format!("migrate {rest}")));
+    assert_eq!(commands, [copy]);
+    case.raftlog(0, copy);
+    case.remove("copy.redb");
+    case.raftlog(0, &format!("{join} --allow-loss other-tables"));
+}
+
 fn set_applied(case: &Case, group: u64, index: u64) {
     let path = case.path("n/state.redb");
     let mut state = Contents::read(&path, &[]);
@@ -256,12 +304,14 @@ fn a_snapshot_with_data_is_left_out_silently_only_if_it_is_applied() {
     groups.close().unwrap();
     let plan = format!("{ROLL_BACK} --dry-run");
     case.says(&plan, 3, &["R118", "group 2"]);
+    case.says("inspect n", 0, &["R118", "group 2"]);
     assert_rolls_back(&case, 3, &store, &[aged(1), history]);
     case.raftlog(0, "revert n");
 
     set_applied(&case, 2, 43);
     case.says(&plan, 12, &["stale-state-machine"]);
     set_applied(&case, 2, 90);
+    assert_eq!(case.report(0, "inspect n")["result"]["rollback"]["reasons"], json!([]));
     case.raftlog(0, ROLL_BACK);
     case.raftlog(0, "discard n");
 }

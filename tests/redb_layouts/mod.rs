@@ -23,6 +23,7 @@ mod samples;
 mod search;
 mod tables;
 mod unused_logs;
+mod without_groups;
 mod wrong_paths;
 
 use std::fmt::Display;

@@ -9,7 +9,7 @@ use crate::{Adapter, Error, Persisting};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Counters};
 use raftlog_model::GroupId;
-use raftlog_store_core::formats::embedded::RedbPlace;
+use raftlog_store_core::formats::embedded::{RedbPlace, stands_for_no_group};
 
 /// The Raft groups of one log. Their writes share a sync. A group is only created by
 /// [`Groups::create`], so a wrong name never gives a node an empty log beside its real one.
@@ -35,6 +35,10 @@ impl<A: Adapter> Groups<A> {
     pub(crate) fn new(log: Arc<Log>) -> Result<Groups<A>, Error> {
         if let [(GroupId::Unnamed, number)] = log.engine().groups().as_slice() {
             let state = log.engine().state(*number);
+            if state.as_ref().is_some_and(|state| stands_for_no_group(&GroupId::Unnamed, state)) {
+                log.submit_remove(*number)?.wait()?;
+                return Groups::new(log);
+            }
             let how = match state.as_ref().and_then(RedbPlace::numbered_log) {
                 Some((_, pattern)) => format!("with --redb-group-pattern '{pattern}'"),
                 None => "with a pattern or a layout that names the group".to_owned(),

@@ -55,6 +55,7 @@ pub fn copy(
     let Original { session, opened, .. } = original;
     let request = build_request(job, original, destination);
     refuse_unreadable_format(&request, original, job.target.as_deref())?;
+    other_tables::refuse_outdated(job, original)?;
     let copying = Copying { job, original, destination, request: &request };
 
     let target = session
@@ -167,7 +168,10 @@ impl Copying<'_> {
             let plan = &mut outcome.migration.plan;
             self.destination.name_in(plan, self.job);
             table_names::add_lost(plan, session.fs.as_ref(), opened);
-            if failure.kind == Kind::Loss {
+            let keep_own = other_tables::hint_to_keep_own(&context, self.original, self.job, plan);
+            if let Some(step) = keep_own.filter(|_| failure.kind == Kind::Loss) {
+                failure.hints = vec![step];
+            } else if failure.kind == Kind::Loss {
                 if let Some(message) = other_tables::refusal(opened, plan) {
                     failure.message = message;
                 }

@@ -8,10 +8,11 @@ use crate::commands::migrate::table_names;
 use crate::migrate::{
     Error, LossName, OtherTables, OtherTablesHint, Plan, other_tables_hint, refuse_leftover_state,
 };
+use crate::store::open::outdated_conversion;
 use crate::store::target::Target;
 use crate::store::{Format, OpenStore, StoreError};
 use crate::ui::errors;
-use crate::ui::failure::{Context, Result};
+use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::words;
 use crate::ui::session::Session;
@@ -35,6 +36,52 @@ pub(super) fn new_file(session: &Session, job: &Job, path: &Path) -> Result<Targ
     refuse_leftover_state(session.fs.as_ref(), path)
         .map_err(|error| errors::for_store(error, &session.context(path)))?;
     session.target(path, job.replaces_partial)
+}
+
+/// Refuses to replace the state machine in a redb log with the copy that an earlier conversion has left.
+/// No consent helps, because the log has gone on without that copy.
+pub(super) fn refuse_outdated(job: &Job, original: &Original<'_>) -> Result<()> {
+    let Original { session, opened, .. } = original;
+    let Some(file) = &job.other_tables_from else { return Ok(()) };
+    if opened.store.format() != Format::Redb
+        || opened.store.other_contents().iter().all(|(_, rows)| *rows == 0)
+    {
+        return Ok(());
+    }
+    let Some(fastlog) = outdated_conversion(&session.fs, &session.clock, opened, file) else {
+        return Ok(());
+    };
+    let log = words::path(&opened.description.store);
+    let outdated = format!("{} and {}", words::path(&fastlog), words::path(file));
+    let message = format!(
+        "{log}: the node already runs on redb, and has written to this log since its conversion, so \
+         {outdated} are outdated; nothing was changed"
+    );
+    let hint = format!(
+        "no rollback is needed. Once the redb build runs with its data, move {outdated} out of the node"
+    );
+    Err(Failure::new(Kind::Refused, message).hint(hint))
+}
+
+/// The only hint for a `plan` in which `--other-tables-from` would replace the source's own tables. Those
+/// belong to its log, whereas nothing shows that the other file is as recent.
+pub(super) fn hint_to_keep_own(
+    context: &Context,
+    original: &Original<'_>,
+    job: &Job,
+    plan: &Plan,
+) -> Option<Step> {
+    let file = job.other_tables_from.as_ref()?;
+    let loses_tables =
+        plan.losses.iter().any(|loss| loss.name == LossName::OtherTables && !loss.accepted);
+    if !loses_tables || original.opened.store.format() != Format::Redb {
+        return None;
+    }
+    let say = format!(
+        "the source is already a redb file, and its own tables may be newer than those in {}; to keep them",
+        words::path(file)
+    );
+    Some(Step::both(say, context.without("--other-tables-from")))
 }
 
 /// The file of `--other-tables-from`, if `error` is about it and not about the source.

@@ -3,7 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::migrate::rollback_gaps;
+use crate::migrate::{groups_with_unproven_snapshot, rollback_gaps};
+use crate::node::describe_groups;
 use crate::store::embedded::{RollbackGap, RollbackRoute};
 use crate::store::open::interrupted_import::refuse_change;
 use crate::store::{Format, Input, StoreError};
@@ -42,6 +43,18 @@ impl Rollback {
             return None;
         }
         let mut rollback = Rollback::new(&rollback_gaps(fs, opened)?);
+        let unproven = groups_with_unproven_snapshot(fs, opened).unwrap_or_default();
+        if !unproven.is_empty() && rollback.route != "export-to" {
+            let groups = describe_groups(&unproven);
+            rollback.summary += &format!(
+                "; it exits with 3 (R118), because the state machine may lack the last snapshot of {groups}"
+            );
+            rollback.reasons.push(format!(
+                "the rollback exits with 3 (R118): the application's tables have no place for the last \
+                 snapshot of {groups}, and no key such as `last_applied` shows that the state machine \
+                 has applied it. Keep the FastLog until the application has started with its data"
+            ));
+        }
         // This obstacle ends with the next start, so it does not change the route.
         if let Err(StoreError::Refused { what, way_out, .. }) = refuse_change(fs, opened) {
             rollback.summary =

@@ -30,6 +30,7 @@ pub(crate) mod subject;
 mod twins;
 mod unknown_members;
 mod verdict;
+mod without_groups;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -381,6 +382,7 @@ pub(crate) fn compare_nodes(
         contents.push(content);
         left_out.push(reason);
     }
+    without_groups::drop_unnamed_logs(&mut contents);
     identify_applications(nodes, &mut contents);
     let mut superseded_backups = backups::superseded(nodes, &contents);
     let Histories { earlier_backups, fork, doubt } =
@@ -551,6 +553,7 @@ fn compare_logs(
     let mut ordered_groups = Vec::new();
     let mut of_application = Vec::new();
     let mut shards = Vec::new();
+    let mut has_all_members = !groups.is_empty();
     let is_sharded =
         application::is_sharded(&Vec::from_iter(nodes.iter().map(|node| node.content)));
     std::thread::scope(|scope| {
@@ -590,6 +593,7 @@ fn compare_logs(
                 members =
                     node::Cluster::of_nodes(taking_part.iter().map(|node| node.content), group);
             }
+            has_all_members &= without_groups::are_all_members(group, &members, positions.len());
             let (mut views, mut verdict, joint) = judge(&taking_part, &members, group, merge);
             if members.is_application {
                 shards.push(Shard::of(nodes, &positions, &members, &views, &verdict));
@@ -703,6 +707,7 @@ fn compare_logs(
         doubt_about_history: None,
         application,
         shards,
+        has_all_members,
         group_counts: nodes
             .iter()
             .map(|node| {

@@ -120,7 +120,7 @@ pub use request::Listed;
 pub use request::Request;
 pub(crate) use resolve::server_of;
 #[doc(hidden)]
-pub use rollback::rollback_gaps;
+pub use rollback::{groups_with_unproven_snapshot, rollback_gaps};
 
 pub(crate) use rollback::is_refused_by_adapter;
 #[doc(hidden)]

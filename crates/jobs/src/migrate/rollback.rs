@@ -22,8 +22,8 @@ use crate::store::{Format, Input, StoreError};
 use crate::vfs::Fs;
 
 pub(crate) use forecast::is_refused_by_adapter;
-pub use forecast::rollback_gaps;
 pub(super) use forecast::warning_about_start;
+pub use forecast::{groups_with_unproven_snapshot, rollback_gaps};
 pub(super) use node::NodeRollback;
 
 fn is_rollback(source: Source<'_>, to: Format) -> bool {

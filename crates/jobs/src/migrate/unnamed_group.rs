@@ -1,7 +1,7 @@
 //! The notes for a conversion that may take only one of the groups of a node.
 
 use crate::model::GroupId;
-use crate::store::embedded::RedbPlace;
+use crate::store::embedded::{RedbPlace, records_only_tables};
 use crate::store::redb::possible_logs;
 use crate::store::{Format, Store};
 use crate::vfs::Fs;
@@ -65,8 +65,12 @@ impl LeftOut {
     }
 }
 
-/// `None` unless the only log of a redb file is in a table with a number in its name, which may be a group.
+/// `None` unless the source has no group, or the only log of a redb file is in a table with a number in its
+/// name, which may be a group.
 pub(super) fn note(source: &dyn Store) -> Option<String> {
+    if records_only_tables(source) {
+        return Some("the node has no group, so the FastLog records only its tables".to_owned());
+    }
     let (table, pattern) = numbered_log(source)?;
     Some(format!(
         "the table {table} becomes a group without a name. An application with many groups \

@@ -4,7 +4,7 @@
 //! one it opens, so each of the two is compared with the other.
 
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{
@@ -161,6 +161,30 @@ pub fn check_old_log(
     }
 }
 
+/// The FastLog whose conversion has split `file` off the redb log `opened`, if the application has gone on
+/// with that redb log since.
+pub fn outdated_conversion(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    opened: &OpenStore,
+    file: &Path,
+) -> Option<PathBuf> {
+    let log = opened.description.store.as_path();
+    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
+    let is_outdated = |path: &Path| {
+        let other = OpenStore::open(fs, clock, path, &alone, &mut unwatched).ok()?;
+        let files = Input::from(&other).app_files(fs.as_ref())?;
+        let is_from_log = is_same_place(fs.as_ref(), files.old_log.as_deref()?, log)
+            && is_same_place(fs.as_ref(), files.own_split_state()?, file);
+        let succession = Succession::of(opened.store.as_ref(), other.store.as_ref())?;
+        Some(is_from_log && succession == Succession::FastLogIsOutdated)
+    };
+    let findings = opened.description.findings.iter();
+    let strays = findings.filter(|finding| finding.code == Rule::STRAY_FILES);
+    let strays = strays.filter_map(|finding| finding.file().map(Path::to_path_buf));
+    [usual_fastlog(log)].into_iter().chain(strays).find(|path| is_outdated(path) == Some(true))
+}
+
 fn had_placeholder(files: &AppFiles) -> bool {
     files.record.as_ref().is_some_and(|record| record.has_placeholder)
 }
@@ -206,13 +230,14 @@ fn outdated(old: &OpenStore, path: &Path, fastlog: &dyn Store) -> Finding {
     // The old log may have purged the entries that would show its history, or may be another log.
     if !continues_history(old.store.as_ref(), fastlog) {
         found = format!(
-            "this FastLog may be outdated: {old_log} has changed, but no entry shows that it \
+            "this FastLog may be outdated: {old_log} has later writes, but no entry shows that it \
              continues the same history"
         );
         loss = Loss::LaterWrites;
-        step.push_str(
-            ", but only if the node has run on that log all along; otherwise this FastLog has the \
-             node's only copy of its entries",
+        step = format!(
+            "{old_log} is the current log if the node has run on it all along, so that the redb build \
+             still serves the data from before the conversion. {step}. But if {old_log} has been \
+             deleted or replaced since, keep this FastLog: it has the node's only copy of its entries"
         );
     }
     Finding::note(Rule::STRAY_FILES, found)

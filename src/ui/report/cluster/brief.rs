@@ -228,6 +228,11 @@ pub fn text(comparison: &Comparison, paint: Paint) -> String {
             node.left_out.as_ref().map(|it| format!("{} is left out: {}", node.path, it.reason));
         notes.extend(reason.as_deref().map(words::escaped_except_backslashes));
     }
+    let without_groups = comparison.nodes_without_groups();
+    if !without_groups.is_empty() {
+        let verb = if without_groups.len() == 1 { "has" } else { "have" };
+        notes.push(format!("{} {verb} no replica of any compared group", list(&without_groups)));
+    }
     let (troubled, healthy) = groups::split(comparison);
     let described = if comparison.is_sharded() {
         troubled.clone()

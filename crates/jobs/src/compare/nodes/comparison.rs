@@ -47,6 +47,8 @@ pub struct Comparison {
     pub(crate) application: Option<ApplicationCluster>,
     /// Set if that application has several groups.
     pub(crate) shards: Option<Shards>,
+    /// Whether the groups have names, and the compared nodes include every member of each.
+    pub(super) has_all_members: bool,
     /// For the path of each compared node, how many of the compared groups it has.
     #[doc(hidden)]
     pub group_counts: BTreeMap<String, usize>,

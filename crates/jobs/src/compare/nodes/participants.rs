@@ -18,19 +18,26 @@ pub(super) fn of_group(
 ) -> Vec<usize> {
     let log = |node: usize| nodes.get(node)?.content.log(group);
     let mut chosen = Vec::from_iter(0..nodes.len());
+    let is_listed = |node: usize| {
+        let id = all.likely_id(node)?;
+        Some(all.membership.as_ref()?.servers.iter().any(|server| server.id == id))
+    };
     if !is_sharded {
+        let replicas = chosen.iter().filter(|node| log(**node).is_some());
+        let replicas = replicas.filter(|node| is_listed(**node) != Some(false)).count();
+        let lacks_replica =
+            all.membership.as_ref().is_none_or(|members| replicas < members.servers.len());
+        let may_be_member = |node: usize| {
+            all.not_member_since(node).is_none() && is_listed(node).unwrap_or(lacks_replica)
+        };
         if group.name().is_some() {
-            chosen.retain(|node| log(*node).is_some() || all.not_member_since(*node).is_none());
+            chosen.retain(|node| log(*node).is_some() || may_be_member(*node));
         }
         return chosen;
     }
     let Some(members) = &all.membership else {
         chosen.retain(|node| log(*node).is_some());
         return chosen;
-    };
-    let is_listed = |node: usize| {
-        let id = all.likely_id(node)?;
-        Some(members.servers.iter().any(|server| server.id == id))
     };
     chosen.retain(|node| log(*node).is_some() || is_listed(*node) == Some(true));
 

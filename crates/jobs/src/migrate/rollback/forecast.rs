@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::migrate::resolve::resolve_options;
-use crate::migrate::{Request, rollback};
+use crate::migrate::{Request, Source, rollback};
 use crate::model::{Finding, GroupId, IndexRange, LogIndex, LogState, Rule, Severity, Term};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{
@@ -99,6 +99,19 @@ fn gaps_of_fastlog(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
     }
     gaps.extend(found);
     Some(gaps)
+}
+
+/// The groups for which the rollback of a FastLog would now warn of a snapshot that it leaves out.
+pub fn groups_with_unproven_snapshot(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<GroupId>> {
+    if opened.store.format() != Format::FastLog {
+        return None;
+    }
+    let request = Request::to(Format::Redb);
+    let mut instructions = rollback::instructions_in_node(fs, &request, opened).ok()?;
+    let imported_store = || StateFile::peek(fs, &opened.app_files(fs)?.base?).ok();
+    instructions.file = state_file(fs, opened).or_else(imported_store).map(Arc::new);
+    let options = resolve_options(&request, opened, &instructions).ok()?;
+    rollback::view(Source::of(opened), &options, &instructions)?.unproven_snapshots().ok()
 }
 
 /// The file that a split has given to the state machine, if it can be read.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::api::Store;
 use crate::codec::ValueCodec;
 use crate::formats::embedded::{GroupLayout, KeyNote, Record};
 use crate::formats::redb::described::RecordedLayout;
@@ -25,11 +26,34 @@ pub fn is_new_group(group: &GroupId, state: &LogState) -> bool {
     group.name().is_some() && RedbNote::read(&state.note).is_of_new_log()
 }
 
+/// Whether this is no Raft group, but only records the tables of a node that has no group. A log has no other
+/// place for that. An adapter removes it when it opens the groups.
+pub fn stands_for_no_group(group: &GroupId, state: &LogState) -> bool {
+    let is_empty = state.bounds.is_none()
+        && state.compacted.is_none()
+        && state.hard.term.is_none()
+        && state.stable.is_empty();
+    if group.name().is_some() || !is_empty {
+        return false;
+    }
+    RedbNote::read(&state.note).described.is_some_and(|description| description.names_groups())
+}
+
+/// Whether `store` has nothing but a group that [stands for no group](stands_for_no_group).
+pub fn records_only_tables(store: &dyn Store) -> bool {
+    let group = GroupId::Unnamed;
+    store.groups().is_ok_and(|groups| groups == [GroupId::Unnamed])
+        && store.state(&group).is_ok_and(|state| stands_for_no_group(&group, &state))
+}
+
 impl Siblings {
     /// `None` unless one of the `groups` records tables that have room for further groups.
     pub fn of(groups: impl IntoIterator<Item = (GroupId, LogState)>) -> Option<Siblings> {
         let mut siblings: Option<Siblings> = None;
-        for (_, state) in groups.into_iter().filter(|(group, _)| group.name().is_some()) {
+        for (group, state) in groups {
+            if group.name().is_none() && !stands_for_no_group(&group, &state) {
+                continue;
+            }
             let state = RecordedLayout::for_adapter(&state, ValueCodec::Raw).unwrap_or(state);
             let note = RedbNote::read(&state.note);
             let Some(layout) = GroupLayout::of(&state).filter(|layout| is_model(layout, &note))

@@ -57,7 +57,7 @@ pub use origin::origin;
 pub(crate) use read::FileLayout;
 pub use read::{RedbStore, holds_log, uses_one_file_per_group};
 #[doc(hidden)]
-pub use read::{SAVEPOINTS, possible_logs, tables_of_file};
+pub use read::{SAVEPOINTS, SignOfNoGroup, possible_logs, tables_of_file};
 pub use salvage::{RedbDirectorySalvage, RedbSalvage};
 #[doc(hidden)]
 pub use search::recorded_tables;

@@ -8,7 +8,8 @@ mod open;
 mod probe;
 
 pub use probe::{
-    holds_log, possible_logs, tables_of_file, tables_without_log, uses_one_file_per_group,
+    SignOfNoGroup, holds_log, possible_logs, tables_of_file, tables_without_log,
+    uses_one_file_per_group,
 };
 
 use std::ops::ControlFlow;

@@ -29,13 +29,14 @@ pub(super) use unknown::refuse_unknown_records;
 
 use crate::api::{Choice, Entries, RedbSchema, StoreError, Unread};
 use crate::containers::btree::PageBuffer;
-use crate::formats::redb::described::{DescribedLog, Hint, Reading};
+use crate::formats::redb::described::{ConfirmedLayout, DescribedLog, Hint, Reading};
 use crate::formats::redb::entries::{EntryWalk, bounds};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::{AssignedTables, GroupTables};
 use crate::formats::redb::search::rank::NamedCandidate;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
+use crate::formats::redb::words::Words;
 use raftlog_model::{Fault, GroupId, IndexRange, LogState};
 
 /// The log of a file.
@@ -140,6 +141,11 @@ pub fn search_alone(
     given: &RedbSchema,
 ) -> Result<Log, StoreError> {
     let found = search(pages, tables, given);
+    if matches!(found, Err(StoreError::Refused { .. }))
+        && let Some(log) = log_without_groups(pages, tables, given)?
+    {
+        return Ok(log);
+    }
     if !matches!(found, Err(StoreError::NotFound { .. })) || *given != RedbSchema::default() {
         return found;
     }
@@ -148,6 +154,34 @@ pub fn search_alone(
         Some(log) if log.has_doubts() => Ok(Log::Described(Box::new(log))),
         _ => found,
     }
+}
+
+/// The empty log of a node that has deleted the tables of each group. The operator's layout then supplies
+/// their types. `None` if the file may have a log that this layout misses.
+fn log_without_groups(
+    pages: &Pages,
+    tables: &[Table],
+    given: &RedbSchema,
+) -> Result<Option<Log>, StoreError> {
+    if ConfirmedLayout::is_in(given) || !lacks_entries(tables) {
+        return Ok(None);
+    }
+    let Some(reading) = Reading::in_schema(given).and_then(Reading::before_first_group) else {
+        return Ok(None);
+    };
+    match search_alone(pages, tables, &RedbSchema::default()) {
+        Err(StoreError::NotFound { .. }) => {}
+        Err(error @ StoreError::Io(_)) => return Err(error),
+        Ok(_) | Err(_) => return Ok(None),
+    }
+    let log = Log::described(pages, tables, reading)?;
+    Ok((log.groups() == [GroupId::Unnamed]).then_some(log))
+}
+
+/// Whether no table that is named like a log has a row.
+pub fn lacks_entries(tables: &[Table]) -> bool {
+    let mut filled = tables.iter().filter(|table| table.definition.rows > 0);
+    !filled.any(|table| Words::of(table.name.as_bytes()).names_entries())
 }
 
 /// The error for a file with logs that do not belong to one store. `candidates` describes them.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::{PrintedLayout, RedbSchema};
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::file_section::FileSection;
+use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::types::TableTypes;
@@ -104,6 +105,17 @@ pub struct Reading {
 }
 
 impl Reading {
+    /// For a file that has none of the tables yet. `None` unless each group has its own table for entries,
+    /// and the layout gives the types of that table.
+    pub fn before_first_group(self) -> Option<Reading> {
+        let types = self.layout.file.as_ref()?.types().ok()?;
+        let table = &self.layout.log.table;
+        if !table.contains(GROUP) || !types.contains_key(table) {
+            return None;
+        }
+        Some(Reading { types: Some(types), ..self })
+    }
+
     pub fn in_schema(schema: &RedbSchema) -> Option<Reading> {
         let Given { mut layout, section, types, .. } = Given::in_schema(schema)?;
         layout.file = section;

@@ -208,6 +208,13 @@ impl RecordedLayout {
         .into()
     }
 
+    /// Whether the tables or the keys of the entries name their group.
+    pub(in crate::formats) fn names_groups(&self) -> bool {
+        let log = &self.layout.log;
+        log.table.contains(GROUP)
+            || self.key_pattern(&log.table, &log.key).is_some_and(|key| key.has_group())
+    }
+
     /// How many fields of records the layout can read and write.
     pub(in crate::formats) fn known_fields(&self) -> usize {
         let fields = self.layout.records.iter().flat_map(|record| record.fields.values());

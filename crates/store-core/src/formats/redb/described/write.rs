@@ -79,7 +79,11 @@ impl Writer {
         let found = found
             .filter(|(_, key)| is_empty || names_group(&log.table, key) == group.name().is_some());
         let (types, key) = found.ok_or_else(|| no_place(group))?;
-        let mut table = table(&log.table, types, group).ok_or_else(|| no_place(group))?;
+        // A node without groups has no table for entries, and only an entry would create this one.
+        let unused = (is_empty && group.name().is_none())
+            .then(|| TargetTable::exact(log.table.clone(), types));
+        let mut table =
+            table(&log.table, types, group).or(unused).ok_or_else(|| no_place(group))?;
         // Records, other groups and the state machine may have higher keys in the same table.
         let is_alone = layout.records.iter().all(|record| record.table != log.table);
         table.is_appended = is_alone && !key.has_group() && key.is_ordered();

@@ -6,8 +6,9 @@ use crate::api::{RedbSchema, StoreError};
 use crate::formats::redb::described::{self, ConfirmedLayout, LogLayout};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::read::RedbStore;
-use crate::formats::redb::search::{Log, search};
+use crate::formats::redb::search::{Log, lacks_entries, search};
 use crate::formats::redb::tables::Table;
+use crate::formats::redb::words::Words;
 use raftlog_vfs::Fs;
 
 /// Like [`search`], for one of several files. If the layout in `given` does not fit this file, the
@@ -114,4 +115,38 @@ pub fn possible_logs(fs: &dyn Fs, path: &Path) -> Vec<String> {
         Err(StoreError::Stopped)
     });
     names
+}
+
+/// Why a redb file in which no log was found may belong to a node whose replicas have all moved away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SignOfNoGroup {
+    /// It has a table for Raft entries, and all tables for Raft are empty.
+    EmptyTables,
+    /// No table that is named like a log has a row, as in the file of any state machine.
+    NoEntries,
+}
+
+impl SignOfNoGroup {
+    /// `None` if the redb file at `path` may have entries, or cannot be read.
+    pub fn of(fs: &dyn Fs, path: &Path) -> Option<SignOfNoGroup> {
+        let mut sign = None;
+        let _never_open = RedbStore::of_file(fs, path, None, |_, tables| {
+            sign = SignOfNoGroup::in_tables(tables);
+            Err(StoreError::Stopped)
+        });
+        sign
+    }
+
+    fn in_tables(tables: &[Table]) -> Option<SignOfNoGroup> {
+        if tables.is_empty() || !lacks_entries(tables) {
+            return None;
+        }
+        let words = |table: &Table| Words::of(table.name.as_bytes());
+        let of_raft = Vec::from_iter(tables.iter().filter(|table| words(table).says_raft()));
+        let has_log_table = of_raft.iter().any(|table| words(table).names_entries());
+        if has_log_table && of_raft.iter().all(|table| table.definition.rows == 0) {
+            return Some(SignOfNoGroup::EmptyTables);
+        }
+        Some(SignOfNoGroup::NoEntries)
+    }
 }
