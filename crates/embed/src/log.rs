@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::builder::Settings;
 use crate::open_group::Checked;
+use crate::purge_rounds::PurgeRounds;
 use crate::records::Records;
 use crate::resume::{Anchor, ResumeRule, Witness};
 use crate::{Error, Group, Persisting, node_record, open_group, tables_file};
@@ -36,6 +37,7 @@ pub(crate) struct Log {
     pub(crate) settings: Settings,
     pub(crate) witness: Option<Witness>,
     open_groups: Mutex<OpenGroups>,
+    pub(crate) purge_rounds: Arc<PurgeRounds>,
     /// What every group records about the node's files. An export leaves the stored record as it is.
     node_record: OnceLock<NodeRecord>,
     anchor: Option<Anchor>,
@@ -71,6 +73,7 @@ impl Log {
             settings,
             witness,
             open_groups: Mutex::default(),
+            purge_rounds: Arc::default(),
             node_record: OnceLock::new(),
             anchor,
             detects_copy: AtomicBool::new(false),

@@ -165,18 +165,6 @@ impl FastLog {
         Ok(Ticket::new(&self.core, receipt))
     }
 
-    /// Like [`FastLog::submit`], for a batch that Raft can afford to lose in a power cut, such as a
-    /// compaction. With memory first, it is acknowledged once it is written, even if it has a stable key. It
-    /// becomes durable with the next sync, which at level 1 comes at the latest when the log is idle.
-    ///
-    /// # Errors
-    /// As [`FastLog::submit`].
-    #[doc(hidden)]
-    pub fn submit_without_sync(&self, batch: Batch) -> Result<Ticket, Error> {
-        let receipt = self.core.submit_without_sync(batch)?;
-        Ok(Ticket::new(&self.core, receipt))
-    }
-
     /// Like [`FastLog::submit`], but never waits for the disk, a purge or room in the queue. Where
     /// `submit` would wait, this hands the batch back unchanged. An async task can then call
     /// `submit` on a thread that may block.

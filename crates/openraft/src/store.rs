@@ -279,6 +279,7 @@ impl<T: Types, K: Codec> Store<T, K> {
     }
 
     pub(crate) async fn purge(&self, last: &T::LogId) -> Result<(), Error> {
+        let announced = self.group.announce_purge();
         let purge_mark = self.storable(last, id_value::<T, K>)?;
         let index = purge_mark.id.index;
         // If the log lacks that entry, a snapshot was installed, and only the state machine has its membership.
@@ -291,14 +292,9 @@ impl<T: Types, K: Codec> Store<T, K> {
         }
         let mut batch = Batch::new();
         self.group.save_purged(&mut batch, &purge_mark, members)?;
-        // The purge after a snapshot also stores the commit index, which the program may want synced.
-        let has_synced_commit = !is_in_log && self.group.commit_mark() == Ack::Durable;
-        // openraft awaits each purge, so those of many groups could share a sync only by waiting for each
-        // other. They need none: a power cut that undoes a purge leaves the log as it was a moment earlier.
-        let ticket = if self.group.is_shared() && !has_synced_commit {
-            self.off_runtime(|group| group.engine().submit_without_sync(batch)).await?
-        } else {
-            self.submit(batch).await?
+        let ticket = match announced {
+            Some(purge) => self.off_runtime(|group| group.submit_purge(batch, purge)).await?,
+            None => self.submit(batch).await?,
         };
         ticket.reaching(Ack::Written).await?;
         self.group.free_space()

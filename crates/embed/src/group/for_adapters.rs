@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
+use crate::purge_rounds::PurgeRounds;
 use crate::purged_members::MembershipPlaces;
 use crate::records::{Readability, Records};
 use crate::resume::ResumeRule;
@@ -37,11 +38,6 @@ impl Group {
         if self.log.settings.is_unfinished_copy { Ack::Accepted } else { mark }
     }
 
-    /// Whether the program has opened the log for many groups.
-    pub fn is_shared(&self) -> bool {
-        self.log.is_shared()
-    }
-
     /// Submits `batch`, which must reach `mark` before the node acts on it. Its write begins at once.
     pub fn submit(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
         Ok(self.add_awaited_write(self.engine().submit(batch)?, mark))
@@ -49,7 +45,7 @@ impl Group {
 
     /// Like [`Group::submit`], but the write waits a while for the batches of other groups.
     pub fn submit_held(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
-        if !self.is_shared() {
+        if !self.log.is_shared() {
             return self.submit(batch, mark);
         }
         Ok(self.add_awaited_write(self.engine().submit_held(batch)?, mark))
@@ -83,6 +79,11 @@ impl Group {
     /// it is done only when the earlier writes are.
     pub fn earlier_writes(&self) -> Persisting {
         Persisting { writes: self.records.awaited_writes().clone() }
+    }
+
+    /// `None` if the log has a single group.
+    pub(crate) fn purge_rounds(&self) -> Option<&Arc<PurgeRounds>> {
+        if self.log.is_shared() { Some(&self.log.purge_rounds) } else { None }
     }
 
     /// Says that the entry `index`, which is about to be appended, changes the members.

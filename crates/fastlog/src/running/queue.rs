@@ -117,8 +117,8 @@ pub(super) struct Queue {
     batches: Vec<Accepted>,
     /// How many of these batches are riders.
     riders: usize,
-    /// How many of them need no sync. They were submitted without one, or were riders until somebody
-    /// began to wait for their write.
+    /// How many of them were riders until somebody began to wait for their write, but not for their
+    /// sync.
     without_sync: usize,
     /// The amount of `batches`.
     queued: Amount,
@@ -201,9 +201,6 @@ impl Queue {
         }
         if batch.rides {
             self.riders += 1;
-        }
-        if batch.skips_sync {
-            self.without_sync += 1;
         }
         self.batches.push(batch);
     }

@@ -51,8 +51,6 @@ pub(super) enum Submission {
     WithTicket,
     /// Like `WithTicket`, and the batch causes no flush for a while; see [`Hold`].
     Held,
-    /// Like `WithTicket`, and with memory first the batch causes no sync of its own.
-    WithoutSync,
 }
 
 /// What a caller needs to wait for the batch that it has submitted.
@@ -222,19 +220,12 @@ impl State {
             amount.growth_bytes = demand.growth_bytes;
         }
 
-        // With disk first, the flush would show readers a batch that is not durable.
-        let skips_sync = submission == Submission::WithoutSync && is_memory_first && !rides;
-        let ack = if skips_sync {
-            Ack::Written
-        } else {
-            self.promise.ack_of(batch.entries, checked.is_vote)
-        };
+        let ack = self.promise.ack_of(batch.entries, checked.is_vote);
         let mut accepted = self.place(std::mem::take(&mut batch.payload));
         accepted.op = op;
         accepted.ack = ack;
         accepted.entries = batch.entries;
         accepted.rides = rides;
-        accepted.skips_sync = skips_sync;
         accepted.claim = match demand.claim {
             // These entries are acknowledged before the write can find the disk full.
             Claim::Append if is_memory_first => Claim::Compaction,
@@ -467,8 +458,8 @@ impl State {
             return Some(Duration::ZERO);
         }
         if self.promise.flush_to == Ack::Durable {
-            // At level 1, only a flush of commit indexes or compactions skips its sync. The next ordinary
-            // flush syncs them too, so they need a sync of their own only once the log is idle.
+            // At level 1, only a flush of commit indexes skips its sync. The next ordinary flush syncs
+            // them too, so they need a sync of their own only once the log is idle.
             let is_idle = self.queue.ordinary_batches() == 0 && self.writer.is_some();
             if !is_idle {
                 return None;

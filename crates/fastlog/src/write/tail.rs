@@ -31,7 +31,7 @@ pub(crate) struct Accepted {
     pub(crate) entries: u32,
     /// Whether the batch only moves commit indexes, and nobody waits for it.
     pub(crate) rides: bool,
-    /// Whether the batch needs no sync of its own, and nobody waits for more than its write.
+    /// Whether the batch only moves commit indexes, and nobody waits for more than its write.
     pub(crate) skips_sync: bool,
     pub(crate) claim: Claim,
 }

@@ -35,11 +35,6 @@ impl Core {
         self.submit_as(batch, Submission::Held)
     }
 
-    /// Like [`Core::submit`], but the batch causes no sync of its own.
-    pub(crate) fn submit_without_sync(self: &Arc<Self>, batch: Batch) -> Result<Receipt, Error> {
-        self.submit_as(batch, Submission::WithoutSync)
-    }
-
     #[inline(always)]
     fn submit_as(
         self: &Arc<Self>,
