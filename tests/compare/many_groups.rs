@@ -445,3 +445,46 @@ fn a_restored_node_with_several_groups_is_compared_before_it_rejoins() {
         assert!(!case.out(restore).contains(COMPARE_FIRST));
     }
 }
+
+/// Ids count within each group here, and fit the names of the nodes except on `n2` in group `b`.
+#[test]
+fn a_survivor_with_former_voters_waits_although_its_name_fits_an_id() {
+    let case = with_only(&[
+        replicas("a", &[2], &[2, 3, 4, 5], 12),
+        replicas("a", &[5], &[1, 2, 3], 8),
+        replicas("b", &[2, 3, 5], &[1, 3, 5], 9),
+    ]);
+    let report = case.report(3, "recover n2 n3 n5");
+    assert_eq!(starts(&report), ["n2 n3", "empty", "n5"]);
+}
+
+#[test]
+fn a_replica_that_may_have_been_removed_does_not_count_for_the_quorum() {
+    let case = with_only(&[
+        replicas("a", &[3], &[2, 3, 5], 12),
+        replicas("a", &[5], &[1, 3, 4], 8),
+        replicas("b", &[2, 3, 5], &[2, 3, 5], 9),
+        replicas("c", &[2, 3], &[1, 2, 3], 9),
+    ]);
+    let report = case.report(3, "recover n2 n3 n5");
+    assert_eq!(report["result"]["groups_without_quorum"], json!(["a"]));
+    assert_eq!(starts(&report), ["n2 n3", "empty", "n5"]);
+}
+
+/// By their names, `n3` cannot win and `n5` is no member. With their real ids, they are two of three old voters.
+#[test]
+fn restored_nodes_that_may_be_a_majority_of_former_voters_get_an_order() {
+    let case = generated(&[
+        replicas("a", &[2, 4], &[1, 2, 3, 4], 12),
+        replicas("a", &[3, 5], &[2, 3, 4], 8),
+    ]);
+    let (_, out, err) =
+        crate::support::raftlog_in(&case.dir, &["compare", "n1", "n2", "n3", "n4", "n5"]);
+    assert!(format!("{out}{err}").contains("start only "), "{out}{err}");
+}
+
+#[test]
+fn nodes_that_lack_a_new_group_are_told_to_vote_in_it() {
+    let case = generated(&[replicas("a", &[2, 4], &[1, 2, 4, 5], 12)]);
+    case.says(&format!("recover {ALL}"), 3, &["creates an empty one that votes"]);
+}

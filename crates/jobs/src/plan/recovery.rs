@@ -229,6 +229,11 @@ impl Cluster<'_> {
             || self.members.iter().any(|member| member.assessment.groups() == Groups::Named)
     }
 
+    /// Records that raftlog cannot assign to the log may be those of further groups, whose logs are empty.
+    fn has_unread_term(&self) -> bool {
+        self.given.iter().any(|view| view.last_index.is_some() && view.hard_state.term.is_none())
+    }
+
     fn is_learner(&self, path: &Path) -> bool {
         let has_no_vote = |view: &NodeView| {
             view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::NoVote)
@@ -469,7 +474,7 @@ impl Recovery {
             later_writes: None,
             blank: planner.nodes.iter().filter(|path| planner.is_blank(path)).cloned().collect(),
             assumption: restart.assumption.clone(),
-            may_be_sharded: cluster.has_named_groups(),
+            may_be_sharded: cluster.has_named_groups() || cluster.has_unread_term(),
             shortens_log: false,
             way: Way::Unchanged,
             extent: Extent { end: restart.end, ..Extent::default() },

@@ -2,6 +2,7 @@
 //! advice about a node must hold for each of them.
 
 mod advice;
+mod ids;
 mod order;
 mod recovery;
 
@@ -9,7 +10,7 @@ use std::collections::BTreeSet;
 
 use crate::compare::nodes::{ComparedNode, Comparison, GroupVerdict, NodeView, old_leaders};
 use crate::model::remedy::Precaution;
-use crate::model::{GroupId, LogIndex, Order, Term};
+use crate::model::{GroupId, LogIndex, Term};
 use crate::node::{Cluster, Log, Membership};
 
 pub use recovery::ShardedRecovery;
@@ -27,6 +28,8 @@ pub(crate) struct Shards {
     pub is_sharded: bool,
     nodes: Vec<Node>,
     groups: Vec<Shard>,
+    /// The groups whose replicas have ids, read without them.
+    groups_without_ids: Vec<Shard>,
     /// Whether the nodes have groups that were not compared.
     has_other_groups: bool,
 }
@@ -50,14 +53,21 @@ pub(super) struct Shard {
     can_elect: bool,
     /// Whether it is being created or has just got new voters, so that some replicas need not exist yet.
     is_forming: bool,
-    /// Whether it has learners, and nothing shows on which nodes.
-    has_nameless_learners: bool,
+    learners: usize,
+    /// Whether the ids of the nodes were left out of this reading.
+    ignores_ids: bool,
 }
 
 /// A log of a group, or a member that should have one.
+#[derive(Clone)]
 struct Replica {
     node: usize,
     id: Option<String>,
+    has_log: bool,
+    /// Whether its id is among the current members. `None` if either is unknown.
+    is_listed: Option<bool>,
+    /// Whether one of the members in its own files has been removed since. That may be itself.
+    lists_former_members: bool,
     role: Role,
     /// The term and the index of its last entry. `None` if it is empty.
     end: Option<(Term, LogIndex)>,
@@ -123,10 +133,15 @@ impl Shard {
             }
             let id = node.content.identity.as_ref().map(|identity| identity.id.clone());
             let own = log.and_then(|log| log.membership.as_ref());
+            let lists_former_members = own.is_some_and(|own| !has_only_current_members(own));
+            let is_listed = id
+                .as_ref()
+                .zip(members)
+                .map(|(id, members)| members.servers.iter().any(|server| server.id == *id));
             let role = match view {
                 None => Role::Removed,
                 Some(view) if !view.votes => Role::NonVoter,
-                Some(_) if id.is_some() || own.is_none_or(has_only_current_members) => Role::Voter,
+                Some(_) if id.is_some() || !lists_former_members => Role::Voter,
                 Some(_) => Role::Doubtful,
             };
             let end = log.and_then(end_of);
@@ -135,6 +150,9 @@ impl Shard {
             replicas.push(Replica {
                 node: position,
                 id,
+                has_log: log.is_some(),
+                is_listed,
+                lists_former_members,
                 role,
                 end,
                 own_voters: voter_sets(own),
@@ -144,16 +162,7 @@ impl Shard {
             });
         }
         let learners = members.map_or(0, |members| members.servers.len() - members.voter_count());
-        let mut nameless = Vec::from_iter(
-            replicas
-                .iter_mut()
-                .filter(|replica| replica.id.is_none() && replica.role == Role::Voter),
-        );
-        let has_nameless_learners = learners > 0 && !nameless.is_empty();
-        nameless.order_by_key(|replica| replica.end);
-        for replica in nameless.into_iter().take(learners) {
-            replica.role = Role::Doubtful;
-        }
+        ids::doubt_oldest_nameless(&mut replicas, learners);
         let copies = replicas.iter().filter(|replica| replica.may_vote() && replica.end.is_some());
         let copies = copies.count();
         // The old voters have committed the last change without the new ones.
@@ -172,8 +181,15 @@ impl Shard {
             replicas,
             can_elect: members.is_none() || !verdict.may_lead.is_empty(),
             is_forming: has_just_grown,
-            has_nameless_learners,
+            learners,
+            ignores_ids: false,
         }
+    }
+
+    /// Whether it has learners, and nothing shows on which nodes.
+    fn has_nameless_learners(&self) -> bool {
+        let is_nameless = |replica: &Replica| replica.id.is_none() && replica.may_vote();
+        self.learners > 0 && self.replicas.iter().any(is_nameless)
     }
 
     fn voter_count(&self) -> Option<usize> {
@@ -242,7 +258,9 @@ impl Shards {
             is_copy: node.is_live || node.is_backup,
             is_restored: !node.shortened_to.is_empty(),
         });
-        Some(Shards { is_sharded, nodes: nodes.collect(), groups, has_other_groups })
+        let nodes = nodes.collect();
+        let groups_without_ids = groups.iter().filter_map(Shard::without_ids).collect();
+        Some(Shards { is_sharded, nodes, groups, groups_without_ids, has_other_groups })
     }
 
     fn paths(&self, nodes: impl IntoIterator<Item = usize>) -> Vec<String> {

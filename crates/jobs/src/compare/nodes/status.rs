@@ -140,8 +140,17 @@ impl Comparison {
 
     pub(crate) fn refuse_separate_quorums(&self) -> Result<(), Refusal> {
         let Some(finding) = self.separate_quorums() else { return Ok(()) };
-        let paths: Vec<&str> = self.outcome.cluster.nodes.iter().map(|it| &*it.path).collect();
-        Err(Refusal::Doubtful { path: paths.join(", "), why: finding.facts.to_string() })
+        let mut paths = Vec::new();
+        for node in &self.outcome.cluster.nodes {
+            if !paths.contains(&node.path.as_str()) {
+                paths.push(node.path.as_str());
+            }
+        }
+        let mut why = finding.facts.to_string();
+        if let Some(group) = finding.group.as_ref().and_then(|group| group.name()) {
+            why = format!("in group {group}, {why}");
+        }
+        Err(Refusal::Doubtful { path: paths.join(", "), why })
     }
 
     /// How to start a cluster that is at risk.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::order::{Election, Goal};
-use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups, name_of};
+use super::ids::Ids;
+use super::order::{CHECK_IDS, Election, Goal, names};
+use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups};
 use crate::compare::nodes::START_IN_ORDER;
 use crate::compare::nodes::procedures::{MEND_FIRST, mend_first};
 use crate::model::remedy::{Loss, Procedure, Remedy};
@@ -68,9 +69,8 @@ impl Shards {
             election.needs_order(&nodes, goal)
                 || (has_unknown_voters && copies.any(|replica| !replica.has_commits))
         };
-        let elections = self.elections(goal, None);
-        let at_risk = elections.iter().filter(may_lose);
-        let mut names = Vec::from_iter(at_risk.map(|election| name_of(&election.shard.id)));
+        let elections = self.elections(goal, self.ids_for_start(), None);
+        let mut names = names(elections.iter().filter(may_lose));
         if names.len() > GROUPS_NAMED_MAX {
             let more = names.split_off(GROUPS_NAMED_MAX).len();
             names.push(format!("{more} more"));
@@ -88,9 +88,17 @@ impl Shards {
         if !self.damaged_nodes().is_empty() {
             return None;
         }
-        let mut goals = [Goal::NewestLogs, Goal::AcknowledgedEntries].into_iter();
-        let order = goals.find_map(|goal| self.start_order(&self.elections(goal, None), goal))?;
+        let order_with = |ids: Ids| {
+            let mut goals = [Goal::NewestLogs, Goal::AcknowledgedEntries].into_iter();
+            goals.find_map(|goal| self.start_order(&self.elections(goal, ids, None), goal))
+        };
         let mut procedure = Procedure::new(START_IN_ORDER, Loss::Nothing);
+        let mut order = order_with(self.ids_for_start());
+        if order.is_none() {
+            order = order_with(Ids::Trusted);
+            procedure = procedure.say(CHECK_IDS);
+        }
+        let order = order?;
         for step in self.steps_of(&order, "") {
             procedure = procedure.say(&step);
         }
@@ -115,7 +123,7 @@ impl Shards {
             return;
         }
         let mut needed = BTreeSet::new();
-        for election in self.elections(Goal::Recovery, None) {
+        for election in self.elections(Goal::Recovery, self.ids_for_recovery(), None) {
             let replicas = &election.shard.replicas;
             let intact = Vec::from_iter(replicas.iter().filter(|one| !damaged.contains(&one.node)));
             let has_commits = intact.iter().any(|replica| replica.has_commits);

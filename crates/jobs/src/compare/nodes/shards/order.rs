@@ -6,11 +6,16 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use super::ids::Ids;
 use super::{Replica, Resumes, Role, Shard, Shards, VoterSets};
 use crate::compare::nodes::empty_voters::{ONE_AT_A_TIME, WAIT_FOR_GROUPS};
 
 /// The search gives up after this many sets of running nodes. That covers every order of ten nodes.
 const STATES_MAX: usize = 2_048;
+
+/// For an order that is safe only with the ids.
+pub(super) const CHECK_IDS: &str = "check that each node has the same id in all its groups, and that its name or \
+    its file `node-id` shows that id. Otherwise this order is not safe: keep the nodes stopped";
 
 /// What an order must protect.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,6 +44,12 @@ pub(super) struct StartOrder {
 struct Running {
     nodes: BTreeSet<usize>,
     has_empty_nodes: bool,
+}
+
+/// The groups of these elections, each once and in order.
+pub(super) fn names<'e>(elections: impl Iterator<Item = &'e Election<'e>>) -> Vec<String> {
+    let groups = BTreeSet::from_iter(elections.map(|election| &election.shard.id));
+    groups.into_iter().map(super::name_of).collect()
 }
 
 /// The elections of one group.
@@ -98,7 +109,8 @@ impl<'s> Election<'s> {
         if goal != Goal::Recovery && missing > 0 {
             bystanders.extend(nodes.iter().copied().filter(|node| {
                 let has_id = shards.nodes.get(*node).is_some_and(|node| node.has_id);
-                !has_id && replicas.iter().all(|replica| replica.node != *node)
+                let may_be_any_member = shard.ignores_ids || !has_id;
+                may_be_any_member && replicas.iter().all(|replica| replica.node != *node)
             }));
         }
         Election { shard, voters, replicas, up_to_date, outdated, resuming, missing, bystanders }
@@ -138,6 +150,11 @@ impl<'s> Election<'s> {
         // If no bystander is a voter, an outdated replica cannot get their votes either.
         let run_all_bystanders = self.bystanders.iter().all(|node| nodes.contains(node));
         let hidden = if run_all_bystanders { self.missing.min(self.bystanders.len()) } else { 0 };
+        // No empty node takes the place of a voter that has yet to start.
+        let is_waiting =
+            |replica: &&&Replica| replica.role == Role::Doubtful && !is_running(replica);
+        let waiting = self.replicas.iter().filter(is_waiting).count();
+        let empty_voters = empty_voters.min(self.missing.saturating_sub(waiting));
         self.up_to_date.iter().any(|replica| replica.may_vote() && is_running(replica))
             && self.is_majority(is_running, empty_voters + hidden)
     }
@@ -215,9 +232,19 @@ impl Shards {
         starting.map(|(position, _)| position).collect()
     }
 
-    pub(super) fn elections(&self, goal: Goal, assumed_voters: Option<usize>) -> Vec<Election<'_>> {
-        let used = self.groups.iter().filter(|shard| shard.newest().is_some());
-        used.map(|shard| Election::of(self, shard, goal, assumed_voters)).collect()
+    /// If the ids are doubted, a group has one election with them and one without.
+    pub(super) fn elections(
+        &self,
+        goal: Goal,
+        ids: Ids,
+        assumed_voters: Option<usize>,
+    ) -> Vec<Election<'_>> {
+        let mut used = Vec::from_iter(&self.groups);
+        if ids == Ids::Doubted {
+            used.extend(&self.groups_without_ids);
+        }
+        used.retain(|shard| shard.newest().is_some());
+        used.into_iter().map(|shard| Election::of(self, shard, goal, assumed_voters)).collect()
     }
 
     /// The safe order in which the most nodes start first. The search takes nodes off the end of the order,

@@ -1,9 +1,13 @@
 //! Plans how the groups of an application get leaders again while every surviving node keeps its data.
 
-use super::order::{Election, Goal, Start};
+use super::ids::Ids;
+use super::order::{CHECK_IDS, Election, Goal, Start, names};
 use super::{Role, Shard, Shards, listed, listed_groups, name_of};
 use crate::compare::nodes::empty_voters::REPLACE_LOST_NODES;
 use crate::compare::nodes::{Comparison, NoRestart};
+
+/// A node that was restored lacks the groups that were created since.
+const CREATE_REPLICAS: &str = "make sure that a node without a replica of a group creates an empty one that votes when the group contacts it";
 
 /// A recovery that empties no survivor.
 #[derive(Debug)]
@@ -25,10 +29,6 @@ pub struct ShardedRecovery {
     pub steps: Vec<String>,
 }
 
-fn names<'e>(elections: impl Iterator<Item = &'e Election<'e>>) -> Vec<String> {
-    elections.map(|election| name_of(&election.shard.id)).collect()
-}
-
 impl Shards {
     pub(super) fn without_copy(&self) -> Vec<String> {
         let groups = self.groups.iter().filter(|group| !group.has_intact_copy());
@@ -41,7 +41,8 @@ impl Shards {
     }
 
     fn without_quorum(&self, stated: Option<usize>) -> Vec<String> {
-        let elections = self.elections(Goal::Recovery, self.assumed_voters(stated));
+        let elections =
+            self.elections(Goal::Recovery, self.ids_for_recovery(), self.assumed_voters(stated));
         names(elections.iter().filter(|group| group.shard.has_intact_copy() && !group.has_quorum()))
     }
 
@@ -69,7 +70,7 @@ impl Shards {
             return Err(NoRestart::OtherGroups);
         }
         let assumed_voters = self.assumed_voters(stated).ok_or(NoRestart::UnknownVoters)?;
-        let elections = self.elections(goal, Some(assumed_voters));
+        let elections = self.elections(goal, Ids::Trusted, Some(assumed_voters));
         let survivors = self.starting_nodes(goal);
         let mut empty = self.paths((0..self.nodes.len()).filter(|node| !survivors.contains(node)));
         empty.extend_from_slice(blank);
@@ -88,7 +89,11 @@ impl Shards {
             let groups = listed_groups(&stuck);
             return Err(NoRestart::NoVoterWithData { groups, losses: self.losses(stated) });
         }
-        let Some(order) = self.start_order(&elections, goal) else {
+        let with_any_ids = self.elections(goal, Ids::Doubted, Some(assumed_voters));
+        let order_for_any_ids = self.start_order(&with_any_ids, goal);
+        let needs_ids = order_for_any_ids.is_none();
+        let Some(mut order) = order_for_any_ids.or_else(|| self.start_order(&elections, goal))
+        else {
             let at_risk =
                 names(elections.iter().filter(|group| group.needs_order(&survivors, goal)));
             let groups = listed_groups(&at_risk);
@@ -97,9 +102,12 @@ impl Shards {
 
         let missing_voters = elections.iter().map(Election::lost_voters).max().unwrap_or(0);
         let mut steps = self.precautions(assumed_voters, blank);
-        let mut order = order;
+        if needs_ids {
+            steps.push(CHECK_IDS.to_owned());
+        }
         if missing_voters == 0 && empty.is_empty() {
             order.later.retain(|start| *start != Start::EmptyNodes);
+            steps.push(CREATE_REPLICAS.to_owned());
         } else {
             steps.push(REPLACE_LOST_NODES.to_owned());
         }
@@ -146,7 +154,7 @@ impl Shards {
                  {assumed_voters} voters, which include its surviving replicas. Pass another number with --voters"
             ));
         }
-        if self.groups.iter().any(|group| group.has_nameless_learners) {
+        if self.groups.iter().any(Shard::has_nameless_learners) {
             steps.push(
                 "the files do not show which replicas are learners, so check that a voter has the most recent \
                  log of each group that has no quorum"
@@ -169,7 +177,8 @@ impl Shards {
             Vec::from_iter(self.groups.iter().filter(has_removed).map(|group| name_of(&group.id)));
         (!groups.is_empty()).then(|| {
             format!(
-                "let the application delete any removed replicas of {}, because empty nodes would vote for them",
+                "let the application delete any removed replicas of {} on the running nodes, because empty nodes \
+                 would vote for them",
                 listed_groups(&groups)
             )
         })
