@@ -72,6 +72,11 @@ class Ranges(Cluster):
         (self.root / f"n{node}").mkdir()
 
 
+def shows_keys(cluster: Ranges, node: int) -> bool:
+    """Keys of plain bytes show their structure only if two groups have entries. Otherwise raftlog asks for a layout."""
+    return sum(replica["first"] <= replica["last"] for replica in cluster.replicas(node)) >= 2
+
+
 def check_healthy(cluster: Ranges) -> None:
     cluster.raftlog(f"verify {directories(NODES)}")
     cluster.raftlog(f"compare {directories(NODES)}")
@@ -192,6 +197,8 @@ def trial(root: Path, seed: int) -> list[str]:
     }
     with Ranges(root, draw, **settings) as cluster:
         cluster.work(5, groups=12)
+        while style == "bytes" and not all(shows_keys(cluster, node) for node in NODES):
+            cluster.work(1)
         check_healthy(cluster)
         (root / LAYOUT).write_text(cluster.run(["raftlog", "inspect", "n1", "--layout"], (0, WARNING)))
         for node in NODES:

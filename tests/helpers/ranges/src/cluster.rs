@@ -180,7 +180,10 @@ impl Cluster {
 fn deliver(node: &mut Node, group: u64, message: Message) -> Result<bool> {
     let may_create = match message.get_msg_type() {
         MessageType::MsgHeartbeat => message.commit == 0,
-        MessageType::MsgRequestVote => settings().empty_nodes_vote,
+        // A removed replica must not help a lagging one to a majority of their former voters.
+        MessageType::MsgRequestVote => {
+            settings().empty_nodes_vote && !node.tombstones.contains_key(&group)
+        }
         _ => false,
     };
     if may_create {
