@@ -158,6 +158,12 @@ fn commands_of_0_7_0_have_the_same_exit_codes_and_fields() {
     repeat_first_runs(&Release::unpack("0.7.0"), "runs.json", quick_or_ci(5, usize::MAX));
 }
 
+#[test]
+fn commands_of_0_8_0_have_the_same_exit_codes_and_fields() {
+    // The runs begin with fields that 0.8.0 added.
+    repeat_first_runs(&Release::unpack("0.8.0"), "runs.json", quick_or_ci(2, usize::MAX));
+}
+
 /// The program rewrites `--data-dir` before parsing, so `command-lines.txt` cannot list it.
 #[test]
 fn commands_of_0_5_0_accept_a_node_as_data_dir() {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// The features of 0.3.0 to 0.7.0, by the directory of their crate.
+/// The features of 0.3.0 to 0.8.0, by the directory of their crate.
 const FEATURES: [(&str, &str); 10] = [
     (".", "bench-peers"),
     ("crates/embed", "redb tracing"),

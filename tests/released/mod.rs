@@ -12,6 +12,7 @@ mod deprecated_names;
 mod features;
 mod guide;
 mod node_record;
+mod notes;
 #[allow(unused_imports)]
 mod paths;
 #[allow(unused_imports)]

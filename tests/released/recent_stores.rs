@@ -1,4 +1,4 @@
-//! Files that releases 0.3.0 to 0.7.0 have written. They must be read as those releases read them.
+//! Files that releases 0.3.0 to 0.8.0 have written. They must be read as those releases read them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,8 +17,8 @@ use super::recorded::{RELEASES, Release, assert_includes};
 use crate::embedding::{Types, block_on, log_id};
 use crate::support::{inspect_entries, names_in, problem_codes};
 
-const RELEASES_WITH_JOURNALS: [&str; 4] = ["0.4.0", "0.5.0", "0.6.0", "0.7.0"];
-const RELEASES_WITH_LINKS: [&str; 3] = ["0.5.0", "0.6.0", "0.7.0"];
+const RELEASES_WITH_JOURNALS: [&str; 5] = ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
+const RELEASES_WITH_LINKS: [&str; 4] = ["0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 /// The logs that later libraries have written are tested in `routes`, `node_record` and `stored_forms`.
 const RELEASES_WITH_LIBRARY_LOGS: [&str; 3] = ["0.3.0", "0.4.0", "0.5.0"];
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::support::{archives, fixtures, raftlog_in, raftlog_path, result_of, shell};
 
-pub const RELEASES: [&str; 5] = ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+pub const RELEASES: [&str; 6] = ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 
 fn archive_of(version: &str) -> PathBuf {
     fixtures().join(format!("released/{version}.tar.gz"))

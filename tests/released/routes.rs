@@ -1,4 +1,4 @@
-//! Nodes that releases 0.5.0 to 0.7.0 have moved to FastLog on each route, or created on FastLog. A
+//! Nodes that releases 0.5.0 to 0.8.0 have moved to FastLog on each route, or created on FastLog. A
 //! command that succeeded on such a node must still succeed, and leave the same entries and state.
 
 use std::collections::BTreeMap;
@@ -22,8 +22,8 @@ struct Recording {
     ci_step: usize,
 }
 
-static RECORDINGS: LazyLock<[Recording; 3]> = LazyLock::new(|| {
-    [("0.5.0", 1), ("0.6.0", 4), ("0.7.0", 4)].map(|(version, ci_step)| Recording {
+static RECORDINGS: LazyLock<[Recording; 4]> = LazyLock::new(|| {
+    [("0.5.0", 4), ("0.6.0", 4), ("0.7.0", 4), ("0.8.0", 2)].map(|(version, ci_step)| Recording {
         version,
         nodes: decompressed(&format!("lifecycle-{version}.tar.xz")),
         answers: decompressed(&format!("answers-lifecycle-{version}.tar.xz")),
