@@ -22,6 +22,7 @@ mod rules;
 mod samples;
 mod search;
 mod tables;
+mod twins;
 mod unused_logs;
 mod without_groups;
 mod wrong_paths;

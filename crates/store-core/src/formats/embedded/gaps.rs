@@ -381,6 +381,13 @@ impl<'d> Departure<'d> {
                 });
             }
         } else if let Some(layout) = GroupLayout::of(&state) {
+            if !layout.writes_records() && layout.codec() != ValueCodec::Raw {
+                let codec = layout.codec().as_str();
+                let cause = format!("raftlog cannot write a new vote or purge mark in {codec}");
+                let advice = "to keep the rollback with `migrate`, pass a layout file to \
+                    --redb-layout at the conversion";
+                return vec![RollbackGap::new(RollbackRoute::Export, cause, advice)];
+            }
             let is_unknown = |gap: &RollbackGap| {
                 gap.role.as_deref().is_none_or(|role| !shared.stored.contains(role))
             };

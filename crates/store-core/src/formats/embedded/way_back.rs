@@ -56,6 +56,7 @@ pub struct WayBack<'s> {
     in_bytes: OnceLock<bool>,
     siblings: OnceLock<Option<Siblings>>,
     mark_encodings: OnceLock<SharedEncodings>,
+    misread_entries: OnceLock<Vec<Entry>>,
 }
 
 /// What the user adds to the facts that a FastLog records about its redb file.
@@ -116,6 +117,7 @@ impl<'s> WayBack<'s> {
             in_bytes: OnceLock::new(),
             siblings: OnceLock::new(),
             mark_encodings: OnceLock::new(),
+            misread_entries: OnceLock::new(),
         }
     }
 
@@ -333,8 +335,11 @@ impl<'s> WayBack<'s> {
         if adapter.is_none() && given.is_some() {
             state.hard = self.store.own_hard_state(group).unwrap_or(state.hard);
         }
-        let returning =
-            with_lookup(read, |lookup| described::Returning::new(state, given, lookup))?;
+        let samples =
+            if adapter.is_none() && given.is_none() { self.misread_entries()? } else { &[] };
+        let returning = with_lookup(read, |lookup| {
+            described::Returning::beside(samples, state, given, lookup)
+        })?;
         let Some(mut returning) = returning else { return Ok(None) };
         let adapted = adapter.as_ref().map(|layout| Adapted {
             layout,
@@ -343,6 +348,28 @@ impl<'s> WayBack<'s> {
         });
         returning.gather((self.instructions.file.as_deref(), group), adapted)?;
         Ok(Some(returning))
+    }
+
+    /// The last entries of a few groups, which show that the recorded layout has a wrong field.
+    fn misread_entries(&self) -> Result<&[Entry], StoreError> {
+        const SAMPLES_MAX: usize = 8;
+        if let Some(entries) = self.misread_entries.get() {
+            return Ok(entries);
+        }
+        let mut entries = Vec::new();
+        for group in self.store.groups()? {
+            // A group that cannot be read fails its own rollback, and no other.
+            let Ok(state) = self.store.state(&group) else { continue };
+            let Some((description, bounds)) = RecordedLayout::of(&state).zip(state.bounds) else {
+                continue;
+            };
+            let last = read_entry(self.store, &group, bounds.last()).unwrap_or_default();
+            entries.extend(last.filter(|entry| !description.fits_row(entry)));
+            if entries.len() == SAMPLES_MAX {
+                break;
+            }
+        }
+        Ok(self.misread_entries.get_or_init(|| entries))
     }
 
     /// Whether the records are meant for the application.

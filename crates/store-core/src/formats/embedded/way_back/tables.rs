@@ -92,6 +92,7 @@ impl WayBack<'_> {
             in_bytes,
             mark_encodings: Default::default(),
             siblings: Default::default(),
+            misread_entries: self.misread_entries.clone(),
             ..*self
         };
         let (own, written) = (self.completed_state(&group)?, view.state(&group)?);

@@ -365,7 +365,7 @@ impl DescribedLog {
                     .to_owned(),
             );
         }
-        doubts.extend(self.reading.guessed_marks.iter().cloned());
+        doubts.extend(self.reading.guessed_fields.iter().cloned());
         if !self.places_of_vote.is_empty() {
             let places = self.unread().places_words();
             doubts.push(format!(

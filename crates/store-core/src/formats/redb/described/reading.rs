@@ -97,9 +97,9 @@ pub struct Reading {
     pub doubts: Vec<Doubt>,
     /// Other fields that hold the term in all rows so far.
     pub look_alikes: Vec<Field>,
-    /// Why a purge mark is a guess, one line each. The printed layout shows them. They stop no
-    /// conversion, because the record is copied unchanged.
-    pub guessed_marks: Vec<String>,
+    /// Why a purge mark, or the order of two equal numbers, is a guess, one line each. The printed layout
+    /// shows them. They stop no conversion, because the rows are copied unchanged.
+    pub guessed_fields: Vec<String>,
     /// See [`Given::types`].
     pub types: Option<BTreeMap<String, TableTypes>>,
 }
@@ -124,7 +124,7 @@ impl Reading {
             types,
             doubts: Vec::new(),
             look_alikes: Vec::new(),
-            guessed_marks: Vec::new(),
+            guessed_fields: Vec::new(),
         })
     }
 
@@ -136,7 +136,7 @@ impl Reading {
             types: Some(types),
             doubts: Vec::new(),
             look_alikes,
-            guessed_marks: Vec::new(),
+            guessed_fields: Vec::new(),
         }
     }
 

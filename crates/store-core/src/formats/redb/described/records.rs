@@ -64,7 +64,9 @@ impl<'r> Records<'r> {
         let values: Vec<_> = record.fields.iter().filter_map(value).collect();
         let len = |bytes: &[u8]| bytes.iter().filter(|byte| !byte.is_ascii_whitespace()).count();
         let written = Records { stable: &others, ..self }.written(record, &values, None);
-        written.is_some_and(|written| len(&written) < len(&stored.bytes))
+        // The one field of such a mark stands for two equal numbers.
+        let copies = if record.has_unordered_mark() { 2 } else { 1 };
+        written.is_some_and(|written| len(&written) * copies < len(&stored.bytes))
     }
 
     /// The values of all fields with this role.

@@ -88,6 +88,16 @@ impl Returning {
         given: Option<&LogLayout>,
         lookup: Lookup<'_>,
     ) -> Option<Returning> {
+        Returning::beside(&[], state, given, lookup)
+    }
+
+    /// The same, with `samples` of the entries of other groups, which must get the same layout.
+    pub fn beside(
+        samples: &[Entry],
+        state: LogState,
+        given: Option<&LogLayout>,
+        lookup: Lookup<'_>,
+    ) -> Option<Returning> {
         let note = RedbNote::read(&state.note);
         let schema = state.schema.as_deref().and_then(schemas::recorded);
         let format = note.format(schema.unwrap_or(schemas::described(true)));
@@ -107,7 +117,7 @@ impl Returning {
         };
         match given {
             Some(given) => returning.correct(given),
-            None => returning.choose_among_look_alikes(lookup),
+            None => returning.choose_among_look_alikes(samples, lookup),
         }
         Some(returning)
     }
@@ -131,22 +141,29 @@ impl Returning {
     }
 
     /// Rows that came after the conversion may show which of several layouts is the program's.
-    fn choose_among_look_alikes(&mut self, lookup: Lookup<'_>) {
+    fn choose_among_look_alikes(&mut self, samples: &[Entry], lookup: Lookup<'_>) {
         let (description, own) = (&self.description, &self.description.layout);
         let Some(value) = description.value_type(&own.log.table) else { return };
         let last = self.state.bounds.and_then(|bounds| lookup(bounds.last()));
         let fits = |layout: &LogLayout| {
             let reader = EntryReader::new(layout, value.clone());
-            last.as_ref().is_none_or(|last| check(&reader, layout, last).is_ok())
+            last.iter().chain(samples).all(|entry| check(&reader, layout, entry).is_ok())
         };
         let with_term = |term| {
             let mut layout = own.clone();
             (layout.log.term, layout.log.leader) = (Some(term), None);
             layout
         };
-        let layouts =
-            [own.clone()].into_iter().chain(description.look_alikes.iter().cloned().map(with_term));
-        let mut layouts = layouts.flat_map(|layout| [layout.clone(), layout.in_bincode()]);
+        let mut layouts = vec![own.clone()];
+        layouts.extend(description.look_alikes.iter().cloned().map(with_term));
+        // Index and term may have been equal in every row.
+        if own.log.index.is_some() && !description.look_alikes.is_empty() {
+            let mut swapped = own.clone();
+            std::mem::swap(&mut swapped.log.index, &mut swapped.log.term);
+            layouts.push(swapped);
+        }
+        let mut layouts =
+            layouts.into_iter().flat_map(|layout| [layout.clone(), layout.in_bincode()]);
         if let Some(layout) = layouts.find(fits) {
             self.in_bincode =
                 Some(layout.in_bincode()).filter(|other| *other != layout && fits(other));
@@ -328,6 +345,12 @@ fn check(reader: &EntryReader<'_>, layout: &LogLayout, entry: &Entry) -> Result<
 }
 
 impl RecordedLayout {
+    /// Whether this layout finds the index and the term of `entry` in its row.
+    pub(in crate::formats) fn fits_row(&self, entry: &Entry) -> bool {
+        let Some(value) = self.value_type(&self.layout.log.table) else { return true };
+        check(&EntryReader::new(&self.layout, value), &self.layout, entry).is_ok()
+    }
+
     /// Adds a record for a stable key that the program has set, if that names a row as `TABLE/KEY`.
     pub(super) fn add_record(&mut self, stable_key: &[u8]) -> bool {
         let record = |table: &String| {

@@ -242,6 +242,8 @@ pub struct Located {
     pub leader: Option<Field>,
     pub look_alikes: Vec<Field>,
     pub doubt: Option<Doubt>,
+    /// What the user must check if the fields of term and index may be swapped.
+    pub guessed_order: Option<String>,
     /// Whether the term has that name, or rises as only a term does.
     pub is_evident: bool,
 }
@@ -468,7 +470,9 @@ impl Numbers {
             .iter()
             .skip(1)
             .filter(|it| it.range.is_none() || places.insert(it.range.as_ref().map(|it| it.start)));
+        let is_identified = is_named(best) || by_codec(best);
         Located {
+            guessed_order: guessed_order(best, &alike, rows).filter(|_| !is_identified),
             leader: leader(&best.field, index.as_ref(), rows),
             look_alikes: elsewhere.take(LOOK_ALIKES_MAX).map(|it| it.field.clone()).collect(),
             term: Some(best.field.clone()),
@@ -477,6 +481,25 @@ impl Numbers {
             doubt,
         }
     }
+}
+
+/// Describes the other reading of rows whose `term` equals their index. `alike` have the same values.
+fn guessed_order(term: &Candidate, alike: &[&Candidate], rows: &Rows<'_>) -> Option<String> {
+    if !rows.all().map(|(index, _)| index.0).eq(term.all()) {
+        return None;
+    }
+    let other = alike.iter().find(|other| {
+        other.field != term.field
+            && Family::of(&other.field) == Family::of(&term.field)
+            && width(&other.field) == width(&term.field)
+            && !overlap(&other.range, &term.range)
+    })?;
+    Some(format!(
+        "index and term of each entry are equal, so their order is unknown. If the application \
+         stores the term at `{}`, set `term` to that field, and `index` to the field of the index. \
+         A node with more entries usually shows the order",
+        other.field
+    ))
 }
 
 /// Names a field for a reader who has not seen a layout file: by its position, if it has a plain one.

@@ -16,7 +16,7 @@ use crate::formats::redb::words::{Topic, Words, topic};
 use raftlog_model::{LogIndex, Order, Term};
 
 /// Versions and node ids are small numbers too, so only a higher one says something by its value.
-const TELLING_INDEX_MIN: u64 = 4;
+pub const TELLING_INDEX_MIN: u64 = 4;
 /// No log gets this far. A higher number is a magic number or a hash.
 const INDEX_END: u64 = 1 << 56;
 /// The same for a number without a term beside it, which may be any eight bytes of a log id.

@@ -349,6 +349,10 @@ struct Shown<'r> {
 }
 
 impl Shown<'_> {
+    fn has_conf_state(&self) -> bool {
+        self.rows.iter().any(|(row, _)| Words::of(row.name.as_bytes()).names_conf_state())
+    }
+
     /// The length of the record with the current term.
     fn term_bytes(&self, votes: &Votes) -> usize {
         let row = votes.claims.first().and_then(|(at, _)| self.rows.get(*at));
@@ -409,8 +413,9 @@ fn examine(
     if codecs.contains(&ValueCodec::Protobuf(Flavor::Eraftpb)) {
         codecs.retain(|codec| *codec != ValueCodec::Protobuf(Flavor::Raftpb));
     }
-    let has_own_messages = family == Some(Family::Protobuf)
-        && !codecs.iter().any(|codec| matches!(codec, ValueCodec::Protobuf(_)));
+    let fits_raft_rs = codecs.iter().any(|codec| matches!(codec, ValueCodec::Protobuf(_)));
+    let has_own_messages = family == Some(Family::Protobuf) && !fits_raft_rs;
+    let is_of_raft_rs = fits_raft_rs || groups.iter().any(Shown::has_conf_state);
     let is_telling = given.is_some() || entries.len() >= CODEC_ROWS_MIN;
     let context = |group: &Shown<'_>| Context {
         codec: codecs.iter().copied().find(|codec| codec.is_of_openraft() && is_telling),
@@ -420,6 +425,7 @@ fn examine(
         term_near: numbers.highest_last_term().filter(|_| std::ptr::eq(group, first)),
         has_leader,
         has_own_messages,
+        is_of_raft_rs,
     };
     let votes_in = |family| {
         let of_group = |group: &Shown<'_>| {
@@ -509,10 +515,11 @@ fn examine(
         );
         doubts.push(Doubt::guess(Subject::Keys, words));
     }
-    let Located { term, index, leader, look_alikes, .. } = located;
+    let Located { term, index, leader, look_alikes, guessed_order, .. } = located;
     layout.log =
         Log { term, index, leader, codec: codec.map(|it| it.as_str().to_owned()), ..layout.log };
-    let reading = Reading { layout, doubts, look_alikes, guessed_marks: Vec::new(), types: None };
+    let guessed_fields = Vec::from_iter(guessed_order);
+    let reading = Reading { layout, doubts, look_alikes, guessed_fields, types: None };
     Ok(Some(Scored { reading, signs, bounds: first.ends.bounds, outliers, mark_readings }))
 }
 
@@ -534,6 +541,17 @@ fn shown_groups<'r>(
     let is_purged =
         |group: &Group| group.rows.as_ref().is_some_and(|rows| rows.span.range.first().0 > 1);
     if let Some((id, _)) = found.groups.iter().find(|(_, group)| is_purged(group))
+        && !ids.contains(id)
+    {
+        ids.push(id.clone());
+    }
+    // The only entry of a new group often has an index that equals its term, and so shows neither field.
+    let size =
+        |group: &Group| group.rows.as_ref().map(|rows| (rows.span.rows, rows.span.range.last()));
+    let has_sequence = |id: &GroupId| matches!(found.groups.get(id).and_then(size), Some((2.., _)));
+    if !ids.iter().any(has_sequence)
+        && let Some((id, largest)) = found.groups.iter().max_by_key(|(_, group)| size(group))
+        && largest.rows.is_some()
         && !ids.contains(id)
     {
         ids.push(id.clone());
@@ -670,7 +688,7 @@ fn add_records(
             let known = record.fields.entry(role).or_insert(field.clone());
             // Only a group that has not voted shows how "no vote" is written.
             let shows_none = votes.doubt.is_none()
-                && field.is_named()
+                && matches!(Family::of(&field), Some(Family::Tree(_)))
                 && known.none.is_none()
                 && known.steps == field.steps;
             if known.has_unknown_form() || shows_none {

@@ -109,7 +109,7 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
             }
         } else if let Some(record) = listed.as_ref().filter(|record| groups.has_purged(record)) {
             let place = record.words();
-            reading.guessed_marks.push(format!("no entry confirms the purge mark in the {place}"));
+            reading.guessed_fields.push(format!("no entry confirms the purge mark in the {place}"));
         }
         return;
     };
@@ -119,7 +119,7 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
         && let Some(term) = chosen.fields.insert(Role::PurgedTerm, index.clone())
     {
         // One field for both numbers reads the right values, and no rollback writes such a record.
-        reading.guessed_marks.push(format!(
+        reading.guessed_fields.push(format!(
             "index and term of the purge mark in the {} are equal, so their order is unknown. \
              Before you use this layout, set `purged_term` to `{term}` if the application stores the \
              index at `{index}`, and otherwise set `purged` to `{term}`. After its next compaction, \

@@ -40,6 +40,8 @@ pub struct Context {
     pub has_leader: Option<bool>,
     /// Whether the entries are protobuf messages that neither raft-rs nor etcd defines.
     pub has_own_messages: bool,
+    /// Whether the entries or a ConfState show that the library is raft-rs, which has 0 for no vote.
+    pub is_of_raft_rs: bool,
     /// A codec of openraft in which all entries decode.
     pub codec: Option<ValueCodec>,
 }
@@ -197,8 +199,8 @@ impl Votes {
         };
         let mut votes = rows.iter().filter(is_vote);
         let Some((at, row)) = votes.next() else { return };
-        let with_own_term =
-            by_names(row).or_else(|| by_shape(row, context).filter(|it| it.term <= Some(current)));
+        let with_own_term = by_names(row, context)
+            .or_else(|| by_shape(row, context).filter(|it| it.term <= Some(current)));
         let claim = match (lone_vote(row, context), with_own_term) {
             (_, Some(named)) if named.has_names() && named.vote.is_some() => Some(named),
             (Some(lone), _) => Some(lone),
@@ -270,10 +272,10 @@ fn term_rows<'r>(
     let read = |(at, row): (usize, &'r Small<'r>)| {
         let claim = match row.topic {
             Some(Topic::VoteTerm) => None,
-            Some(Topic::Term) => {
-                by_names(row).or_else(|| lone_term(row, context)).or_else(|| by_shape(row, context))
-            }
-            _ => by_names(row).or_else(|| by_shape(row, context)),
+            Some(Topic::Term) => by_names(row, context)
+                .or_else(|| lone_term(row, context))
+                .or_else(|| by_shape(row, context)),
+            _ => by_names(row, context).or_else(|| by_shape(row, context)),
         };
         claim.filter(|claim| claim.term.is_some()).map(|claim| TermRow { at, row, claim })
     };

@@ -3,7 +3,7 @@
 use crate::formats::embedded::RustLibrary;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::recorded::RecordedLayout;
-use crate::formats::redb::described::way_back::update::Update;
+use crate::formats::redb::described::way_back::update::{UNKNOWN_BYTE_ORDER, Update};
 use crate::formats::redb::described::way_back::{Lookup, Returning};
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::{IndexRange, LogState, Term};
@@ -120,6 +120,10 @@ impl RecordedLayout {
             };
             gaps.push(LayoutGap { is_of_rows: true, ..LayoutGap::new(role, cause.to_owned()) });
         }
+        let lacks_byte_order = self.library().is_none()
+            && returning
+                .as_ref()
+                .is_some_and(|returning| Update::new(returning, lookup).lacks_byte_order());
         // Below 128 both kinds of numbers are the same, and only an index in the rows grows beyond that.
         let other = returning.and_then(|returning| returning.in_bincode);
         if other.is_some_and(|other| other.records != layout.records) && layout.log.index.is_none()
@@ -137,6 +141,11 @@ impl RecordedLayout {
                     gaps.push(LayoutGap::new(role, cause));
                 }
             }
+        }
+        if lacks_byte_order && let Some((_, vote)) = layout.fields(Role::Vote).next() {
+            let field = vote.to_string().replace("bytes 16", "u128le").replace("rest", "u128le");
+            let cause = UNKNOWN_BYTE_ORDER.to_owned();
+            gaps.push(LayoutGap { field, ..LayoutGap::new(Role::Vote, cause) });
         }
         // A follower learns a new term without voting in it, except on openraft.
         let unvoted =

@@ -26,6 +26,10 @@ const COMMITTED: IdRoles = [Role::Commit, Role::CommitTerm, Role::CommitLeader];
 const PURGED: IdRoles = [Role::Purged, Role::PurgedTerm, Role::PurgedLeader];
 const LAST: IdRoles = [Role::LastIndex, Role::LastTerm, Role::LastLeader];
 
+const U128_BYTES: usize = size_of::<u128>();
+pub(super) const UNKNOWN_BYTE_ORDER: &str =
+    "the file does not show whether a vote for a `u128` is stored as `u128le` or as `u128be`";
+
 /// The new values of some fields.
 type Changes<'v> = Vec<(Role, Value<'v>)>;
 
@@ -138,28 +142,64 @@ impl<'u> Update<'u> {
         hard
     }
 
-    /// A `u128` looks like a UUID, so the layout has 16 bytes for it. A vote for the digits of `node` shows
-    /// that it is a number. `None` unless the same serialiser has written the term, with its byte order.
-    fn bytes_of_u128(&self, node: &Candidate) -> Option<Vec<u8>> {
-        const WIDTH: usize = size_of::<u128>();
-        let id = value_of(node).as_large_number()?;
-        let encoding = |role| {
-            let (record, field) = self.description.layout.fields(role).next()?;
-            let (Step::Plain(form) | Step::Optional(form)) = field.steps.last()? else {
-                return None;
-            };
-            Some((self.description.value_type(&record.table)?, *form))
-        };
-        let (vote_type, vote_form) = encoding(Role::Vote)?;
-        let (term_type, term_form) = encoding(Role::CurrentTerm)?;
-        if vote_form != Form::Bytes(WIDTH) || vote_type != term_type {
-            return None;
+    /// The type of the table that has the first field with `role`, and the form of that field.
+    fn encoding(&self, role: Role) -> Option<(Type, Form)> {
+        let (record, field) = self.description.layout.fields(role).next()?;
+        let (Step::Plain(form) | Step::Optional(form)) = field.steps.last()? else { return None };
+        Some((self.description.value_type(&record.table)?, *form))
+    }
+
+    /// The form of the term, if the serialiser that has written the vote has also written the term.
+    fn form_of_term_beside_vote(&self) -> Option<Form> {
+        let (record, _) = self.description.layout.fields(Role::Vote).next()?;
+        let (term_type, form) = self.encoding(Role::CurrentTerm)?;
+        (self.description.value_type(&record.table)? == term_type).then_some(form)
+    }
+
+    /// The bytes of the vote at the conversion.
+    fn stored_vote(&self) -> Option<Vec<u8>> {
+        let records = Records { description: self.description, stable: &self.state.stable };
+        let Value::Bytes(bytes) = records.values(Role::Vote).next()? else { return None };
+        Some(bytes.into_owned())
+    }
+
+    /// A `u128` looks like a UUID, so the layout reads it as bytes.
+    fn may_have_u128_vote(&self) -> bool {
+        let is_binary_id = |bytes: Vec<u8>| bytes.len() == U128_BYTES && !bytes.is_ascii();
+        match self.encoding(Role::Vote) {
+            Some((_, Form::Bytes(U128_BYTES))) => true,
+            Some((_, Form::Rest)) => self.stored_vote().is_some_and(is_binary_id),
+            _ => false,
         }
-        match term_form {
-            Form::Number(Number::Little(_)) => Number::Little(WIDTH).write(id),
-            Form::Number(Number::Big(_)) => Number::Big(WIDTH).write(id),
+    }
+
+    /// The form of a `u128` that is written as the term is.
+    fn u128_like_term(&self) -> Option<Number> {
+        match self.form_of_term_beside_vote()? {
+            Form::Number(Number::Little(_)) => Some(Number::Little(U128_BYTES)),
+            Form::Number(Number::Big(_)) => Some(Number::Big(U128_BYTES)),
             _ => None,
         }
+    }
+
+    /// Whether a vote for another `u128` could not be written.
+    pub(super) fn lacks_byte_order(&self) -> bool {
+        // A serialiser that writes varints has no fixed width for a number.
+        let is_serialised_array = self.form_of_term_beside_vote().is_some()
+            && matches!(self.encoding(Role::Vote), Some((_, Form::Bytes(_))));
+        self.may_have_u128_vote() && self.u128_like_term().is_none() && !is_serialised_array
+    }
+
+    /// A vote for the digits of `node` shows that the 16 bytes are a number. `None` unless the stored vote
+    /// or the term shows its byte order.
+    fn bytes_of_u128(&self, node: &Candidate) -> Option<Vec<u8>> {
+        let id = value_of(node).as_large_number()?;
+        if !self.may_have_u128_vote() {
+            return None;
+        }
+        let is_same_node =
+            |bytes: &Vec<u8>| *bytes == id.to_le_bytes() || *bytes == id.to_be_bytes();
+        self.stored_vote().filter(is_same_node).or_else(|| self.u128_like_term()?.write(id))
     }
 
     fn write_vote(&mut self) -> Result<(), String> {
@@ -192,6 +232,11 @@ impl<'u> Update<'u> {
                     "the node is in term {term}{vote}, but no record of the layout has `{role}`"
                 ));
             }
+        }
+        // A field without a fixed length would take the digits.
+        let has_digits = voted.is_some_and(|node| value_of(node).as_large_number().is_some());
+        if has_digits && self.may_have_u128_vote() {
+            return Err(UNKNOWN_BYTE_ORDER.to_owned());
         }
         // No majority has granted the new vote. A node of openraft would otherwise resume as the leader.
         let mut changes = vec![(Role::CurrentTerm, number(term)), (Role::Granted, number(0))];

@@ -2,7 +2,7 @@
 
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{Leaf, named_leaves};
-use crate::formats::redb::described::find::vote::{Claim, LOOSE_NAME};
+use crate::formats::redb::described::find::vote::{Claim, Context, LOOSE_NAME};
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, is_exact, topic};
 use raftlog_model::Order;
@@ -97,22 +97,21 @@ impl Members {
         Some((best, rival.map(doubt)))
     }
 
-    /// Whether these are the fields of raft-rs, which has the number 0 for no vote. A structure with
-    /// further members is the program's own, and may have an `Option` unless it shows that 0.
-    fn is_of_raft_rs(&self, row: &Small<'_>, vote: &Leaf) -> bool {
+    /// Whether these are the fields of raft-rs, which has the number 0 for no vote. The names alone do
+    /// not show that: a structure of the program's own may have an `Option`, which is invisible here.
+    fn is_of_raft_rs(&self, row: &Small<'_>, vote: &Leaf, context: Context) -> bool {
         const NAMES: [&str; 3] = ["term", "vote", "commit"];
         let has =
             |word: &str| self.0.iter().any(|it| it.name().is(word) && it.value.as_u64().is_some());
-        let member_count =
-            || named_leaves(row).iter().filter(|leaf| parent(leaf) == parent(vote)).count();
+        let has_conf_state = || named_leaves(row).iter().any(|leaf| leaf.name().names_conf_state());
         vote.name().is("vote")
             && NAMES.into_iter().all(has)
-            && (vote.value.as_u64() == Some(0) || member_count() == NAMES.len())
+            && (vote.value.as_u64() == Some(0) || context.is_of_raft_rs || has_conf_state())
     }
 }
 
 /// `None` unless one of the fields is a term or a vote.
-pub(super) fn by_names(row: &Small<'_>) -> Option<Claim> {
+pub(super) fn by_names(row: &Small<'_>, context: Context) -> Option<Claim> {
     let members = Members::of(row);
     let (terms, mut claim) = (members.terms(), Claim::default());
     if let Some(term) = terms.first() {
@@ -141,7 +140,7 @@ pub(super) fn by_names(row: &Small<'_>) -> Option<Claim> {
     }
     let claim = claim.with_vote(&vote.field, &vote.value);
     let claim = match claim.term {
-        _ if members.is_of_raft_rs(row, vote) => claim.with_none(0),
+        _ if members.is_of_raft_rs(row, vote, context) => claim.with_none(0),
         // openraft has a vote for the node 0 before its first election.
         Some(0) => claim,
         _ => claim.doubting_zero(),

@@ -5,6 +5,7 @@ use std::ptr;
 use crate::formats::redb::described::field::{Field, Form, Step, Value};
 use crate::formats::redb::described::find::entries::TERM_END;
 use crate::formats::redb::described::find::gather::Small;
+use crate::formats::redb::described::find::marks::TELLING_INDEX_MIN;
 use crate::formats::redb::described::find::parts::{Family, Item, Parse, parses};
 use crate::formats::redb::described::find::vote::{
     Claim, Context, FAR_ABOVE, USUAL_ID_MAX, in_family,
@@ -64,7 +65,7 @@ impl Shaped {
             let is_of_library =
                 shape == Shape::WithCommit && node.counter().is_some() && !context.has_own_messages;
             match more {
-                Some((Role::Commit, item)) if !is_of_library && lags_far(item, context) => {
+                Some((Role::Commit, item)) if !is_of_library && may_be_counter(item, context) => {
                     let is_left_out = parse.family == Family::Protobuf && item.counter() == Some(0);
                     if !is_left_out {
                         claim = claim.with(Role::Commit, &Field::unknown());
@@ -73,9 +74,13 @@ impl Shaped {
                 Some((role, item)) => claim = claim.with(role, &item.field),
                 None => {}
             }
+            // A list in JSON, msgpack or CBOR does not show an `Option` that has a value.
+            let may_be_option = matches!(parse.family, Family::Tree(_))
+                && node.counter() != Some(0)
+                && !context.is_of_raft_rs;
             let claim = match shape {
-                Shape::WithCommit => claim.with_none(0),
-                Shape::Granted => claim,
+                Shape::WithCommit if !may_be_option => claim.with_none(0),
+                Shape::WithCommit | Shape::Granted => claim,
                 _ => claim.doubting_zero(),
             };
             let name_of = |item: &Item| match more {
@@ -184,15 +189,18 @@ impl Shaped {
     }
 }
 
-/// Whether a number is too far behind the end of the log to show that it is the commit index. A version,
-/// a counter, and a field that a message does not have, all read as an index near 0.
-fn lags_far(item: &Item, context: Context) -> bool {
+/// Whether the end of the log fails to show that a number is the commit index. A version, a counter, and
+/// a field that a message does not have, all read as an index near 0.
+fn may_be_counter(item: &Item, context: Context) -> bool {
     /// A young node may not have committed its first entries yet.
     const USUAL_LAG_MAX: u64 = 8;
-    let Some((index, bounds)) = item.counter().zip(context.bounds) else { return false };
-    let last = bounds.last().0;
-    let is_purged = index < bounds.first().0.saturating_sub(1);
-    is_purged || index < last / 4 && last - index > USUAL_LAG_MAX
+    let Some(index) = item.counter() else { return false };
+    let (first, last) = context.bounds.map_or((0, 0), |bounds| (bounds.first().0, bounds.last().0));
+    let is_purged = index < first.saturating_sub(1);
+    let lags_far = index < last / 4 && last - index > USUAL_LAG_MAX;
+    // Every small number is near the end of a very short log.
+    let is_small = index < TELLING_INDEX_MIN && index != last;
+    is_purged || lags_far || is_small
 }
 
 /// Reads a record that holds a term and a node without names.
