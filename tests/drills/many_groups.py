@@ -38,8 +38,6 @@ class Ranges(Cluster):
         self.on_fastlog: set[int] = set()
         self.lost_writes: set[int] = set()
         self.never_on_redb: set[int] = set()
-        # The nodes on which index and term were equal in every purge mark at the conversion.
-        self.with_unordered_marks: set[int] = set()
 
     def call(self, command: str, codes: tuple[int, ...] = (0,), **more: object) -> str:
         fast = ",".join(map(str, sorted(self.on_fastlog)))
@@ -86,8 +84,6 @@ def check_healthy(cluster: Ranges) -> None:
 
 def convert(cluster: Ranges, node: int, conversion: str) -> None:
     before = cluster.replicas(node)
-    if all(replica["first"] - 1 == replica["base_term"] for replica in before):
-        cluster.with_unordered_marks.add(node)
     if conversion == "migrate":
         cluster.raftlog(f"migrate n{node} --to fastlog --in-place --other-tables-to n{node}/state.redb", (0, WARNING))
     cluster.on_fastlog.add(node)
@@ -168,7 +164,7 @@ def roll_back(cluster: Ranges, node: int) -> str:
     if report["error"]:
         if is_promised:
             raise Failed(f"inspect has promised the rollback of node {node}")
-        if cluster.settings["style"] not in STYLES_WITH_TABLES_FOR_EACH_GROUP or node in cluster.with_unordered_marks:
+        if cluster.settings["style"] not in STYLES_WITH_TABLES_FOR_EACH_GROUP:
             cluster.call("export", node=node)
             rollback = "export_groups_to"
         elif node in cluster.never_on_redb and cluster.settings["how"] == "from":

@@ -351,43 +351,14 @@ fn a_snapshot_is_not_left_out_if_the_store_has_shown_no_purge_mark() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_declared_key_does_not_show_the_order_of_an_index_and_an_equal_term() {
-    for mark in [MarkEncoding::Metadata, MarkEncoding::Entry] {
-        let store = store(Grouping::TablesPerGroup, mark);
-        let young = |group| History::after(Some(group), (5, 5), 3);
-        let case = node(&store, &[young(1), young(2)]);
-        let (layout, _) = case.raftlog(3, "inspect n --layout");
-        let builder = builder(&case).import_redb(case.path("n/raft.redb"));
-        let groups = builder.redb_key_of(Record::Purged, "truncated_state").open_groups().unwrap();
-        let histories =
-            [install(&groups.open("1").unwrap(), 1, 30, b""), young(2), split_off(&groups, 3)];
-        groups.close().unwrap();
-        assert_eq!(
-            case.report(0, "inspect n")["result"]["rollback"]["route"],
-            "migrate-with-layout"
-        );
-        case.says(ROLL_BACK, 12, &["truncated_state", "--redb-layout"]);
-
-        let [index_field, term_field] = store.mark_fields();
-        let guess = "purged = \"protobuf 2\"\npurged_term = \"protobuf 2\"";
-        let fields = format!("purged = \"{index_field}\"\npurged_term = \"{term_field}\"");
-        fs::write(case.path("raft.layout"), layout.replace(guess, &fields)).unwrap();
-        case.raftlog(0, &format!("{ROLL_BACK} --redb-layout raft.layout"));
-        let mut found = Contents::read(&case.path("n/raft.redb"), &[]);
-        store.normalise(&histories, &mut found);
-        assert_eq!(found.tables, store.files(&histories).contents.tables, "{mark:?}");
-    }
-}
-
-#[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_declared_mark_gets_the_order_that_one_group_shows() {
+fn a_declared_mark_whose_index_equals_its_term_is_the_metadata_of_a_snapshot() {
     let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
-    let case = node(&store, &[History::after(Some(1), (5, 5), 3), aged(2)]);
+    let young = |group| History::after(Some(group), (5, 5), 3);
+    let case = node(&store, &[young(1), young(2)]);
     let builder = builder(&case).import_redb(case.path("n/raft.redb"));
     let groups = builder.redb_key_of(Record::Purged, "truncated_state").open_groups().unwrap();
-    groups.remove("2").unwrap();
-    let histories = [install(&groups.open("1").unwrap(), 1, 30, b""), split_off(&groups, 3)];
+    let histories =
+        [install(&groups.open("1").unwrap(), 1, 30, b""), young(2), split_off(&groups, 3)];
     groups.close().unwrap();
     assert_rolls_back(&case, 0, &store, &histories);
 }

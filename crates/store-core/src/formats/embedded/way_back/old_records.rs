@@ -182,6 +182,9 @@ impl<'r> OldRecords<'r> {
     pub fn add_marks_to(&self, shared: &mut SharedEncodings) {
         let named = self.boundaries.iter().filter(|record| record.topic == Topic::Purge);
         let declared = self.declared_mark();
+        if let Some(key) = &declared {
+            shared.declare(key);
+        }
         if let Some(example) = &self.note.purge_mark {
             shared.add_example(example);
         }
