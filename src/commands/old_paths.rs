@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::commands::Command;
-use crate::source::{fastlog_behind, node_behind};
+use crate::source::{fastlog_behind, has_split_state, node_behind};
 use crate::store::open::app_files::is_same_place;
 use crate::ui::flags::StoreArgs;
 use crate::ui::report::output::tell;
@@ -18,6 +18,16 @@ pub(super) fn follow(session: &Session, command: &mut Command) {
         && let Some(node) = node_behind(&session.fs, &given.dest)
     {
         given.dest = node;
+    }
+    // The old file had the state machine too, which a backup of the FastLog would lack.
+    if let Command::Backup(given) = command
+        && let Some(path) = given.data_dir.as_mut().or(given.path.as_mut())
+        && has_split_state(&session.fs, path)
+    {
+        if let Some(node) = node_behind(&session.fs, path) {
+            *path = node;
+        }
+        return;
     }
     let Some((paths, flags)) = nodes_of(command) else { return };
     let is_silent = flags.messages.quiet || flags.output.is_json();

@@ -484,6 +484,13 @@ fn restored_nodes_that_may_be_a_majority_of_former_voters_get_an_order() {
 }
 
 #[test]
+fn members_without_a_log_may_be_lost_nodes() {
+    let case =
+        with_only(&[replicas("a", &[1], &[1, 2, 3], 12), replicas("b", &[1, 2, 3], &[1, 2, 3], 9)]);
+    assert_eq!(starts(&case.report(3, "recover n1 n2 n3")), ["n1 n2 n3", "empty"]);
+}
+
+#[test]
 fn nodes_that_lack_a_new_group_are_told_to_vote_in_it() {
     let case = generated(&[replicas("a", &[2, 4], &[1, 2, 4, 5], 12)]);
     case.says(&format!("recover {ALL}"), 3, &["creates an empty one that votes"]);

@@ -53,6 +53,13 @@ fn it_is_converted_with_the_layout_of_another_node_and_returns_with_its_new_grou
     }
 }
 
+#[test]
+fn a_backup_of_the_old_path_has_the_state_machine_that_was_split_off() {
+    let case = node(&store(Grouping::TablesPerGroup, MarkEncoding::Metadata), &[aged(1), aged(2)]);
+    case.raftlog(0, CONVERT);
+    case.run(0, "raftlog backup n/raft.redb b.tar; raftlog restore b.tar copy; cmp n/state.redb copy/state.redb");
+}
+
 fn roll_back_without_groups(grouping: Grouping, has_started: bool) {
     let store = store(grouping, MarkEncoding::Metadata);
     let case = cluster(&store);
@@ -60,6 +67,7 @@ fn roll_back_without_groups(grouping: Grouping, has_started: bool) {
     if has_started {
         builder(&case).open_groups().unwrap().close().unwrap();
     }
+    case.says("migrate n --to redb --in-place", 12, &["--other-tables-from"]);
     // In a result without any table for entries, the final check finds no log.
     let is_unchecked = grouping == Grouping::TablesPerGroup && !has_started;
     case.raftlog(if is_unchecked { 3 } else { 0 }, ROLL_BACK);

@@ -13,15 +13,14 @@ use crate::import::files::{Files, failed};
 use crate::import::warn;
 use raftlog_fastlog::format::ANCHOR_FILE;
 use raftlog_model::{GroupId, LogState};
-use raftlog_store_core::formats::embedded::Siblings;
+use raftlog_store_core::formats::embedded::{Siblings, TABLES_FILE};
 use raftlog_vfs::{OpenMode, read_exact_at};
 
-const NAME: &str = "redb-tables";
 /// No note is this long.
 const BYTES_MAX: u64 = 16 << 20;
 
 fn path_of(settings: &Settings) -> PathBuf {
-    settings.path.join(NAME)
+    settings.path.join(TABLES_FILE)
 }
 
 /// `None` if there is no such file, or if a crash has left it incomplete.
@@ -30,7 +29,7 @@ pub(crate) fn read(settings: &Settings) -> Option<Siblings> {
     let (schema, note) = std::str::from_utf8(&bytes).ok()?.split_once('\n')?;
     let note = note.as_bytes().to_vec().into();
     let model = LogState { schema: Some(schema.to_owned()), note, ..LogState::default() };
-    Siblings::of([(GroupId::named(NAME), model)])
+    Siblings::of([(GroupId::named(TABLES_FILE), model)])
 }
 
 /// Stores `model` durably. A failure must not prevent the removal, which may be meant to free a full disk.

@@ -10,7 +10,7 @@ use crate::live;
 use crate::model::Remedy;
 use crate::state_store::LiveCopy;
 use crate::store::journal::resolved;
-use crate::store::open::app_files::is_same_place;
+use crate::store::open::app_files::{app_files_at, is_same_place};
 use crate::store::open::recognise;
 use crate::store::target::placeholder::Placeholder;
 use crate::store::{Found, Level, OpenError, OpenOptions};
@@ -39,6 +39,14 @@ pub fn node_behind(fs: &Arc<dyn Fs>, path: &Path) -> Option<PathBuf> {
     let is_only_log =
         found.other_logs.is_empty() && is_same_place(fs.as_ref(), &found.store, &fastlog);
     is_only_log.then(|| dir.to_owned())
+}
+
+/// Whether a conversion has moved the state machine out of the file that is now the placeholder at `path`.
+#[doc(hidden)]
+pub fn has_split_state(fs: &Arc<dyn Fs>, path: &Path) -> bool {
+    let Some(fastlog) = fastlog_behind(fs, path) else { return false };
+    let files = app_files_at(fs, &fastlog, parent_of(path));
+    files.is_some_and(|files| files.own_split_state().is_some())
 }
 
 /// A source whose log is not open yet, because the jobs need different readers for it.

@@ -211,6 +211,12 @@ impl<'p> Planner<'p> {
         if let Some(loss) = task.loss_in_node {
             losses.add(loss.clone(), options);
         }
+        if chosen.is_empty()
+            && let Some(loss) =
+                state_machine::loss_without_groups(target.fs().as_ref(), source, sharing, options)
+        {
+            losses.add(loss, options);
+        }
 
         let node_record = task.node_record(sharing, target);
         let mut rewriter = StateRewriter { task, target, node_record, other_tables };

@@ -3,13 +3,14 @@
 
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
-use crate::migrate::{LossKind, Options};
+use crate::migrate::{LossKind, Options, Source};
 use crate::model::{GroupId, LogState};
+use crate::store::embedded::TABLES_FILE;
 use crate::store::redb::other_tables::{
     Applied, Join, Whereabouts, applied, set_whereabouts, whereabouts,
 };
-
 use crate::store::{Format, Store};
+use crate::vfs::Fs;
 
 /// Records in the state of a group that moves to FastLog whether it leaves other tables behind.
 pub(super) fn record_whereabouts(
@@ -51,6 +52,24 @@ pub(super) fn loss(
         None => reason,
     };
     Some(ExplainedLoss::once(name, reason))
+}
+
+/// The loss if a FastLog whose groups were all removed returns to redb. Only a group records a split.
+pub(super) fn loss_without_groups(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    sharing: Option<&Sharing>,
+    options: &Options,
+) -> Option<ExplainedLoss> {
+    let is_rollback = options.to == Format::Redb && source.store.format() == Format::FastLog;
+    let is_joined = matches!(sharing, Some(Sharing::Join { .. }));
+    if !is_rollback || is_joined {
+        return None;
+    }
+    let has_been_on_redb = fs.metadata(&source.path.join(TABLES_FILE)).is_ok();
+    let reason = "the log has no group, so it does not record whether the state machine was moved to a \
+        separate file";
+    has_been_on_redb.then(|| ExplainedLoss::once(LossKind::STATE_MACHINE, reason.to_owned()))
 }
 
 fn why_missing(state: &LogState) -> Option<String> {

@@ -74,10 +74,10 @@ impl ConfirmedMarks {
         if self.is_one_group {
             return *form == Form::Layout;
         }
-        // A gap in most groups shows an application that does not update the record at each compaction.
-        self.tallies.get(form).is_some_and(|tally| {
-            tally.contradicted == 0 && tally.confirmed >= tally.with_gap.max(1)
-        })
+        // A gap in half of the groups may show an application that does not update the record at each compaction.
+        self.tallies
+            .get(form)
+            .is_some_and(|tally| tally.contradicted == 0 && tally.confirmed > tally.with_gap.max(1))
     }
 }
 

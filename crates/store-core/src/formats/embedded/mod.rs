@@ -67,7 +67,7 @@ pub use rows::sample_rows;
 #[doc(hidden)]
 pub use rows::{sample_vote, with_lookup};
 #[doc(hidden)]
-pub use siblings::{Siblings, is_new_group, records_only_tables, stands_for_no_group};
+pub use siblings::{Siblings, TABLES_FILE, is_new_group, records_only_tables, stands_for_no_group};
 
 pub use way_back::WayBack;
 #[doc(hidden)]

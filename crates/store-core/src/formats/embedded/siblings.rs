@@ -11,6 +11,9 @@ use crate::formats::redb::layout::KeyForm;
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::{GroupId, LogState};
 
+/// The file in a FastLog's directory that keeps the application's tables while the log has no group.
+pub const TABLES_FILE: &str = "redb-tables";
+
 /// What the named groups of a FastLog record about the application's redb store.
 pub struct Siblings {
     /// The layout and the note of one group that records the tables.

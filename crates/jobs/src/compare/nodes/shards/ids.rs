@@ -47,7 +47,7 @@ impl Shard {
     }
 
     /// Whether a member has no log. It may be new, or be on another node.
-    fn has_absent_member(&self) -> bool {
+    pub(super) fn has_absent_member(&self) -> bool {
         self.replicas.iter().any(|replica| !replica.has_log)
     }
 }

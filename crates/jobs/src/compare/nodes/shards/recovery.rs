@@ -100,16 +100,20 @@ impl Shards {
             return Err(NoRestart::NoSafeOrder { groups, losses: self.losses(stated) });
         };
 
-        let missing_voters = elections.iter().map(Election::lost_voters).max().unwrap_or(0);
+        let planned = if needs_ids { &elections } else { &with_any_ids };
+        // A member that has no log here is an empty replica by the ids, and may be a lost node without them.
+        let missing_voters = planned.iter().map(Election::lost_voters).max().unwrap_or(0);
         let mut steps = self.precautions(assumed_voters, blank);
         if needs_ids {
             steps.push(CHECK_IDS.to_owned());
         }
         if missing_voters == 0 && empty.is_empty() {
             order.later.retain(|start| *start != Start::EmptyNodes);
-            steps.push(CREATE_REPLICAS.to_owned());
         } else {
             steps.push(REPLACE_LOST_NODES.to_owned());
+        }
+        if !without_quorum.is_empty() && self.groups.iter().any(Shard::has_absent_member) {
+            steps.push(CREATE_REPLICAS.to_owned());
         }
         let mut empty_nodes = "the empty nodes".to_owned();
         if !empty.is_empty() {
