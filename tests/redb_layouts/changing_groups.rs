@@ -750,3 +750,18 @@ fn an_export_replaces_the_old_mark_of_a_group_that_has_returned() {
     builder().export_groups_to(case.path("db"), open).unwrap();
     assert_eq!((stores[0].first_index(), stores[1].first_index()), (Ok(1), Ok(10)));
 }
+
+#[test]
+fn idle_groups_with_one_entry_for_each_election_are_read_as_groups() {
+    let idle = |group| {
+        let mut history = History::after(Some(group), (40, 6), 12);
+        for (entry, term) in history.entries.iter_mut().zip(7..) {
+            entry.term = term;
+            history.current_term = term;
+        }
+        history
+    };
+    let store = store(Grouping::Tuples, MarkEncoding::Metadata);
+    let case = node(&store, &[idle(1), idle(2), idle(3)]);
+    case.says("inspect n --layout", 0, &["{group}", "term = \"protobuf 2\""]);
+}

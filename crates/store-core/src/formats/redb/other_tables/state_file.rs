@@ -86,12 +86,28 @@ impl StateFile {
         self.pages.path().to_path_buf()
     }
 
+    /// Whether the search of the whole file finds its log in the tables that `is_chosen` selects.
+    fn has_log_in(&self, is_chosen: &dyn Fn(&str) -> bool) -> bool {
+        let has_rows = |table: &Table| is_chosen(&table.name) && table.definition.rows > 0;
+        if !self.tables.iter().any(has_rows) {
+            return false;
+        }
+        let Ok(log) = search(&self.pages, &self.tables, &RedbSchema::default()) else {
+            return false;
+        };
+        log.other_contents().iter().all(|(name, _)| !is_chosen(name))
+    }
+
     /// Refuses a file in which a Raft log stands outside the tables that `is_replaced` accepts. The
     /// program would start on that log, and not on the one that the rollback writes beside it.
     pub(crate) fn refuse_old_log(
         &self,
         is_replaced: &dyn Fn(&str) -> bool,
     ) -> Result<(), StoreError> {
+        // Without the real log beside them, tables of the state machine may pass for one.
+        if self.has_log_in(is_replaced) {
+            return Ok(());
+        }
         let kept: Vec<Table> =
             self.tables.iter().filter(|it| !is_replaced(&it.name)).cloned().collect();
         let has_log = match search(&self.pages, &kept, &RedbSchema::default()) {

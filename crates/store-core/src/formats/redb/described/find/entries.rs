@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::codec::ValueCodec;
+use crate::codec::{Flavor, ValueCodec};
 use crate::formats::redb::described::field::{Field, Form, Number, Step, member};
 use crate::formats::redb::described::find::parts::{
     Family, entrances, skipping, tree_in, with_step,
@@ -577,11 +577,19 @@ fn behaves_as_term(candidate: &Candidate, rows: &Rows<'_>) -> bool {
     let is_index = has_sequence
         && rows.len() >= INDEX_ROWS_MIN
         && rows.all().map(|(index, _)| index.0).eq(candidate.all());
-    let is_restless = rows.len() >= 16 && candidate.is_restless(rows);
+    // An idle group has one entry for each election, so its term changes in every row.
+    let is_restless =
+        rows.len() >= 16 && candidate.is_restless(rows) && !is_term_of_raft_rs(candidate, rows);
     !is_index
         && !is_restless
         && candidate.values.iter().all(|values| values.is_sorted())
         && rows.all().zip(candidate.all()).all(has_term)
+}
+
+fn is_term_of_raft_rs(candidate: &Candidate, rows: &Rows<'_>) -> bool {
+    let codec = ValueCodec::Protobuf(Flavor::Eraftpb);
+    let terms = rows.all().map(|(index, row)| Some(codec.term_if_index_matches(row, *index)?.0));
+    terms.eq(candidate.all().map(Some))
 }
 
 /// Leaves out the readings that take a part of another candidate, or more than it. `candidates` has the
