@@ -456,6 +456,19 @@ fn a_survivor_with_former_voters_waits_although_its_name_fits_an_id() {
     ]);
     let report = case.report(3, "recover n2 n3 n5");
     assert_eq!(starts(&report), ["n2 n3", "empty", "n5"]);
+    let steps = report["result"]["steps"].as_array().unwrap();
+    let before_last = steps[steps.len() - 2].as_str().unwrap();
+    assert!(
+        before_last.contains("keep the running nodes from creating empty replicas"),
+        "{steps:?}"
+    );
+}
+
+#[test]
+fn a_name_that_makes_the_newest_replica_of_the_only_group_no_member_is_no_id() {
+    let case =
+        with_only(&[replicas("a", &[1], &[1, 2, 4, 5], 8), replicas("a", &[2], &[1, 3, 5], 12)]);
+    assert_eq!(starts(&case.report(3, "recover n1 n2")), ["n2", "empty", "n1"]);
 }
 
 #[test]

@@ -99,6 +99,8 @@ def start_in_order(cluster: Ranges, steps: list[str]) -> None:
     unnamed = [node for node in NODES if node not in nodes_named_in(" ".join(starts))]
     running: list[int] = []
     for step in starts:
+        if "keep the running nodes from creating" in steps[steps.index(step) - 1]:
+            cluster.settings["votes"] = 0
         named = nodes_named_in(step)
         if more := re.search(r"and (\d) of the empty nodes", step):
             named += [unnamed.pop() for _ in range(int(more[1]))]
@@ -106,6 +108,7 @@ def start_in_order(cluster: Ranges, steps: list[str]) -> None:
         for wave in waves:
             running += wave
             cluster.settle(running)
+    cluster.settings["votes"] = 1
 
 
 def restore_older_backup(cluster: Ranges) -> None:

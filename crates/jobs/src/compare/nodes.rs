@@ -483,7 +483,12 @@ fn identify_applications(nodes: &[Entrant<'_>], contents: &mut [Option<NodeState
 fn drop_contradicted_ids(contents: &mut [Option<NodeState>], left_out: &[Option<LeftOut>]) -> bool {
     let compared = contents.iter().zip(left_out).filter(|(_, reason)| reason.is_none());
     let states = Vec::from_iter(compared.filter_map(|(content, _)| content.as_ref()));
-    if !application::is_sharded(&states) || !application::contradicts_ids(&states) {
+    let are_contradicted = if application::is_sharded(&states) {
+        application::contradicts_ids(&states)
+    } else {
+        application::contradicts_names(&states)
+    };
+    if !are_contradicted {
         return false;
     }
     for state in contents.iter_mut().flatten() {
@@ -554,8 +559,8 @@ fn compare_logs(
     let mut of_application = Vec::new();
     let mut shards = Vec::new();
     let mut has_all_members = !groups.is_empty();
-    let is_sharded =
-        application::is_sharded(&Vec::from_iter(nodes.iter().map(|node| node.content)));
+    let is_sharded = nodes.iter().any(|node| node.has_replica_ids)
+        || application::is_sharded(&Vec::from_iter(nodes.iter().map(|node| node.content)));
     std::thread::scope(|scope| {
         let mut ahead = GroupsAhead::start(scope, nodes, &groups);
         for group in &groups {

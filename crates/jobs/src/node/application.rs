@@ -17,7 +17,7 @@ use crate::store::servers::Recovers;
 use crate::store::{Format, Recognised};
 
 pub(crate) use names::{NamedNode, identify};
-pub(crate) use placement::{contradicts_ids, is_sharded};
+pub(crate) use placement::{contradicts_ids, contradicts_names, is_sharded};
 
 /// The facts about an application's node that its entries do not show.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]

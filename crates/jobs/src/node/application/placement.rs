@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::model::GroupId;
-use crate::node::{Log, NodeState, is_placeholder};
+use crate::node::{Evidence, Log, NodeState, is_placeholder};
 
 /// Ids are wrong if more than one replica in this many is up to date although its group does not list it.
 const UNLISTED_DIVISOR: usize = 10;
@@ -104,6 +104,25 @@ pub(crate) fn contradicts_ids(nodes: &[&NodeState]) -> bool {
     has_no_ids
         || (all_unlisted > 1 && all_unlisted * UNLISTED_DIVISOR > replicas)
         || all_absent * ABSENT_DIVISOR > all_absent + replicas
+}
+
+/// For nodes that may be a few survivors of a sharded cluster: whether the names of their directories would leave
+/// the most recent log of a group to nodes that are no members.
+pub(crate) fn contradicts_names(nodes: &[&NodeState]) -> bool {
+    if !nodes.iter().any(|node| node.has_named_groups()) {
+        return false;
+    }
+    newest_logs(nodes).into_iter().any(|(group, newest)| {
+        let Some(members) = &newest.membership else { return false };
+        let has_newest = |node: &&&NodeState| {
+            node.log(group).is_some_and(|log| log.recency() == newest.recency())
+        };
+        nodes.iter().filter(has_newest).all(|node| {
+            let Some(identity) = &node.identity else { return false };
+            let is_listed = members.servers.iter().any(|server| server.id == identity.id);
+            identity.evidence == Evidence::Directory && !is_listed
+        })
+    })
 }
 
 fn has_members(log: &Log) -> bool {

@@ -9,6 +9,11 @@ use crate::compare::nodes::{Comparison, NoRestart};
 /// A node that was restored lacks the groups that were created since.
 const CREATE_REPLICAS: &str = "make sure that a node without a replica of a group creates an empty one that votes when the group contacts it";
 
+/// No leader contacts a removed replica, and a lagging one may campaign before its leader reaches it.
+const STOP_EMPTY_VOTES: &str = "before the next step, keep the running nodes from creating empty replicas for vote \
+    requests. If the application cannot do that, have it delete every replica on the stopped nodes whose group \
+    has a leader by now. Otherwise empty replicas of its former voters could elect it, and writes would be lost";
+
 /// A recovery that empties no survivor.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -121,6 +126,11 @@ impl Shards {
         }
         let mut starts = self.steps_of(&order, &empty_nodes);
         if let Some(position) = order.later.iter().position(|start| *start == Start::EmptyNodes) {
+            // The first sentence is for `order.first`.
+            let after_empty_nodes = position + 2;
+            if after_empty_nodes < starts.len() {
+                starts.insert(after_empty_nodes, STOP_EMPTY_VOTES.to_owned());
+            }
             starts.splice(position + 1..position + 1, self.step_for_removed_replicas());
         }
         steps.extend(starts);
