@@ -38,6 +38,8 @@ class Ranges(Cluster):
         self.on_fastlog: set[int] = set()
         self.lost_writes: set[int] = set()
         self.never_on_redb: set[int] = set()
+        # Imported nodes with only such purge marks as (5, 5), which do not show where the index is.
+        self.with_unordered_marks: set[int] = set()
 
     def call(self, command: str, codes: tuple[int, ...] = (0,), **more: object) -> str:
         fast = ",".join(map(str, sorted(self.on_fastlog)))
@@ -84,6 +86,8 @@ def check_healthy(cluster: Ranges) -> None:
 
 def convert(cluster: Ranges, node: int, conversion: str) -> None:
     before = cluster.replicas(node)
+    if conversion == "import_groups_from" and all(replica["first"] - 1 == replica["base_term"] for replica in before):
+        cluster.with_unordered_marks.add(node)
     if conversion == "migrate":
         cluster.raftlog(f"migrate n{node} --to fastlog --in-place --other-tables-to n{node}/state.redb", (0, WARNING))
     cluster.on_fastlog.add(node)
@@ -167,7 +171,7 @@ def roll_back(cluster: Ranges, node: int) -> str:
     if report["error"]:
         if is_promised:
             raise Failed(f"inspect has promised the rollback of node {node}")
-        if cluster.settings["style"] not in STYLES_WITH_TABLES_FOR_EACH_GROUP:
+        if cluster.settings["style"] not in STYLES_WITH_TABLES_FOR_EACH_GROUP or node in cluster.with_unordered_marks:
             cluster.call("export", node=node)
             rollback = "export_groups_to"
         elif node in cluster.never_on_redb and cluster.settings["how"] == "from":
