@@ -69,8 +69,8 @@ fn after_an_import_the_log_is_the_fastlog() {
         fs::write(&log, placeholder::bytes(written)).expect("written");
         assert_sound(&data, "fastlog");
         for command in ["inspect", "verify"] {
-            let said = printed_by(10, &[command, text(&log)]);
-            assert!(said.contains(&format!("moved to the FastLog {}", text(&fastlog))), "{said}");
+            let said = printed_by(0, &[command, text(&log)]);
+            assert!(said.contains(&format!("using the FastLog {}", text(&fastlog))), "{said}");
         }
     }
     fs::write(&log, placeholder::bytes(Path::new("raft.fastlog"))).expect("written");
