@@ -7,7 +7,7 @@ use protobuf::Message;
 use raft::eraftpb;
 use raftlog::fastlog::format::GroupNo;
 use raftlog::fastlog::{Batch, Error, FastLog, Options};
-use raftlog::model::{Candidate, Entry, LogIndex, StableValue, Term};
+use raftlog::model::{Candidate, Entry, GroupId, LogIndex, StableValue, Term};
 use redb::{Database, TableDefinition};
 use serde_json::Value;
 
@@ -224,12 +224,38 @@ fn a_snapshot_without_a_purge_mark_makes_a_copy_outdated() {
 
 #[test]
 fn the_fastlog_build_may_remove_the_old_entries_before_its_first_append() {
-    for case in trials_without_stamp() {
-        let layout = case.out("inspect d/raft.redb --layout");
-        drop(start(&case, Some(&layout)).unwrap());
-        purge_old(&case, 101);
-        drop(start(&case, Some(&layout)).unwrap());
+    for passes_layout in [true, false] {
+        for case in trials_without_stamp() {
+            let text = case.out("inspect d/raft.redb --layout");
+            let layout = if passes_layout { Some(text.as_str()) } else { None };
+            drop(start(&case, layout).unwrap());
+            case.out("migrate d/raft.redb.fastlog back.redb --to redb");
+            purge_old(&case, 101);
+            drop(start(&case, layout).unwrap());
+        }
     }
+}
+
+#[test]
+fn a_first_vote_under_a_new_key_makes_the_copy_of_a_shared_file_outdated() {
+    let trial = || {
+        let case = node();
+        write_old(&case, |transaction| {
+            transaction.open_table(META).unwrap().remove("voted_for").unwrap().unwrap();
+        });
+        add_order(&case, "first");
+        case.out(&format!("{TRIAL} --allow-loss other-tables"));
+        case
+    };
+    let case = trial();
+    set_old(&case, "last_applied", 100);
+    drop(start(&case, None).unwrap());
+    set_old(&case, "voted_for", 2);
+    assert_refused(&case);
+
+    let case = trial();
+    set_new(&case, "raft_meta/voted_for", &2_u64.to_le_bytes());
+    drop(start(&case, None).unwrap());
 }
 
 #[test]
@@ -285,6 +311,29 @@ fn a_vote_in_any_encoding_makes_the_copy_of_a_shared_file_outdated() {
             set_new(&case, "vote", &vote);
             drop(start(&case, None).unwrap());
         }
+    }
+}
+
+/// Removes from the note of the FastLog the checksums of the records, which release 0.8.0 did not write.
+fn forget_checksums(case: &Case) {
+    let (log, group) = start(case, None).unwrap();
+    let state = log.state(group).unwrap();
+    let mut note: Value = serde_json::from_slice(&state.note).unwrap();
+    note.as_object_mut().unwrap().remove("leftovers").unwrap();
+    let note = note.to_string();
+    let mut batch = Batch::new();
+    batch.name_group(group, &GroupId::Unnamed, state.schema.as_deref(), note.as_bytes()).unwrap();
+    log.write(batch).unwrap();
+}
+
+#[test]
+fn a_binary_vote_of_openraft_is_compared_without_its_checksum() {
+    for later in [[4, 1, 1], [3, 2, 1]] {
+        let case = shared_trial(openraft_postcard(20), "vote", vec![3, 1, 1]);
+        forget_checksums(&case);
+        drop(start(&case, None).unwrap());
+        set_old_record(&case, "vote", &later);
+        assert_refused(&case);
     }
 }
 
@@ -344,6 +393,32 @@ fn a_state_machine_may_write_to_the_old_file_at_any_time() {
             drop(start(&case, None).unwrap());
         }
     }
+}
+
+#[test]
+fn the_fastlog_build_may_count_its_starts_in_the_old_file() {
+    let case = node();
+    case.out(TRIAL);
+    drop(start(&case, None).unwrap());
+    set_old(&case, "boots", 2);
+    drop(start(&case, None).unwrap());
+    run_old(&case, 101..=101, 5);
+    assert_refused(&case);
+}
+
+#[test]
+fn a_purged_log_whose_entries_were_cleaned_up_has_not_diverged() {
+    let case = node();
+    purge_old(&case, 41);
+    set_old(&case, "last_purged_index", 40);
+    write_old(&case, |transaction| {
+        transaction.open_table(META).unwrap().remove("commit_index").unwrap();
+    });
+    case.out(TRIAL);
+    run_new(&case, 101..=110, 5);
+    purge_old(&case, 101);
+    case.out("verify d/raft.redb.fastlog --before-start");
+    drop(start(&case, None).unwrap());
 }
 
 #[test]

@@ -14,6 +14,7 @@ use std::io::{self, ErrorKind};
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use super::REDB_LAYOUT_KEY;
 use crate::error::Error;
 use numbers::KeyPattern;
 use raftlog_model::{Entry, IndexRange, IoError, LogIndex, LogState};
@@ -26,10 +27,23 @@ pub(super) struct Converted<'g> {
     /// Empty for the unnamed group.
     pub(super) name: &'g str,
     pub(super) state: &'g LogState,
-    /// Whether the FastLog build has run on it. A start may also leave no trace.
-    pub(super) is_known_to_have_started: bool,
     pub(super) read: &'g dyn Fn(LogIndex) -> Result<Option<Entry>, Error>,
 }
+
+/// How a group compares with the redb log from which it was converted.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// The old log shows no later write.
+    Current,
+    /// The same, at the first start. It must be recorded, or the program's own writes to the old file would
+    /// later look like those of the old build.
+    FirstStart,
+    /// The old log has an entry, a vote or a snapshot that the group lacks.
+    Outdated,
+}
+
+/// The member of the note that records a start.
+const HAS_STARTED: &str = "has_started";
 
 /// What the redb file has now.
 #[derive(Default)]
@@ -45,28 +59,28 @@ struct OldLog {
 }
 
 impl Converted<'_> {
-    /// Whether the file at `old` has an entry or a vote that this group lacks.
-    pub(super) fn is_outrun_by(&self, fs: &dyn Fs, old: &Path) -> Result<bool, Error> {
+    /// Compares the group with the file at `old`.
+    pub(super) fn standing(&self, fs: &dyn Fs, old: &Path) -> Result<Standing, Error> {
         // Without this path, the group is a new log or only a part of its source.
         if self.noted("node.old_log").is_none() {
-            return Ok(false);
+            return Ok(Standing::Current);
         }
         let failed = |error| Error::from(IoError::new("read", old, error));
         let stamp = self.noted("node.old_log_stamp").and_then(OldLogStamp::from_text);
         let is_unused = stamp.as_ref().is_some_and(|stamp| stamp.last_index == self.last_index());
         let file = match open_file(fs, old) {
             Ok(Some(file)) => file,
-            Ok(None) => return Ok(false),
+            Ok(None) => return Ok(Standing::Current),
             // An operator may have locked the old program out of a log that is no longer needed.
             Err(error) if error.kind() == ErrorKind::PermissionDenied && !is_unused => {
-                return Ok(false);
+                return Ok(Standing::Current);
             }
             Err(error) => return Err(failed(error)),
         };
         if let Some(stamp) = &stamp
             && stamp.matches(file.as_ref()).map_err(failed)?
         {
-            return Ok(false);
+            return Ok(self.standing_beside_log());
         }
         let old_log = match self.read_old_log(file.as_ref()) {
             Ok(old_log) => old_log,
@@ -74,20 +88,49 @@ impl Converted<'_> {
             Err(error) if redb_file::is_malformed(&error) => OldLog::default(),
             Err(error) => return Err(failed(error)),
         };
+        if self.is_outrun_by(&old_log, is_unused)? {
+            return Ok(Standing::Outdated);
+        }
+        if old_log.last_entry.is_none() {
+            return Ok(Standing::Current);
+        }
+        Ok(self.standing_beside_log())
+    }
+
+    /// For a group whose old log is still there, and has no later write.
+    fn standing_beside_log(&self) -> Standing {
+        if self.is_known_to_have_run() { Standing::Current } else { Standing::FirstStart }
+    }
+
+    /// The note of the group, with a record of this start. A conversion always writes a JSON object.
+    pub(super) fn note_with_start(&self) -> Vec<u8> {
+        let members = self.state.note.strip_prefix(b"{").unwrap_or(&self.state.note);
+        [format!("{{\"{HAS_STARTED}\":true,").as_bytes(), members].concat()
+    }
+
+    /// `is_unused` says that the file has changed since its stamp, and the group has not.
+    fn is_outrun_by(&self, old_log: &OldLog, is_unused: bool) -> Result<bool, Error> {
         if old_log.has_later_record {
             return Ok(true);
         }
         let Some((index, row)) = &old_log.last_entry else {
             // A snapshot empties the log, but so may the FastLog build when it cleans up after itself.
-            let has_snapshot = old_log.is_emptied
-                && self.state.bounds.is_some()
-                && !self.has_appended()
-                && !self.is_known_to_have_started;
+            let has_snapshot =
+                old_log.is_emptied && self.state.bounds.is_some() && !self.is_known_to_have_run();
             return Ok(is_unused || has_snapshot);
         };
         // The state machine may have written its first rows since the conversion.
         let is_shared = old_log.has_other_rows && self.noted("other_tables") != Some("split-off");
-        Ok(self.lacks_entry(*index, row)? || (is_unused && !is_shared))
+        // Once the FastLog build has run, it may have written other records of the old file itself.
+        let is_changed_by_old_build = is_unused && !is_shared && !self.is_known_to_have_run();
+        Ok(is_changed_by_old_build || self.lacks_entry(*index, row)?)
+    }
+
+    /// Whether the FastLog build has opened the group. A start with release 0.8.0 may have left no trace.
+    fn is_known_to_have_run(&self) -> bool {
+        self.has_appended()
+            || self.state.stable.contains_key(REDB_LAYOUT_KEY)
+            || self.noted(HAS_STARTED).is_some()
     }
 
     fn noted(&self, path: &str) -> Option<&str> {

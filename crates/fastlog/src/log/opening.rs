@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::FastLog;
-use super::old_log::Converted;
+use super::old_log::{Converted, Standing};
 use crate::counters::SyncMeter;
 use crate::error::Error;
 use crate::extended_options::ExtendedOptions;
@@ -189,13 +189,9 @@ impl ExtendedOptions {
         };
         let state = log.state(group).unwrap_or_default();
         let read = |index| log.read(group, index);
-        let converted = Converted {
-            name: id.name().unwrap_or(""),
-            state: &state,
-            is_known_to_have_started: state.stable.contains_key(REDB_LAYOUT_KEY),
-            read: &read,
-        };
-        if converted.is_outrun_by(&OsFs, old)? {
+        let converted = Converted { name: id.name().unwrap_or(""), state: &state, read: &read };
+        let standing = converted.standing(&OsFs, old)?;
+        if standing == Standing::Outdated {
             let what = format!(
                 "{} has changed since it was converted, so this FastLog may lack acknowledged \
                  writes. Verify this FastLog with raftlog, which compares the two logs and \
@@ -206,6 +202,10 @@ impl ExtendedOptions {
         }
         if let Some(layout) = redb_layout {
             log.store_redb_layout(group, layout)?;
+        } else if standing == Standing::FirstStart {
+            let mut batch = Batch::new();
+            batch.name_group(group, &id, state.schema.as_deref(), &converted.note_with_start())?;
+            log.write(batch)?;
         }
         Ok((log, group))
     }

@@ -195,9 +195,17 @@ fn has_written_since(old: Side<'_>, copy: Side<'_>) -> bool {
     }
     match has_moved_on(old.state, copy.state) {
         Some(false) => false,
+        Some(true) if is_cleaned_up(old.state, copy.state) => has_other_vote(old.state, copy.state),
         Some(true) => old.has_own_writes(copy) || has_other_vote(old.state, copy.state),
         None => last_index(old.state) > last_index(copy.state),
     }
+}
+
+/// Whether the FastLog build may have deleted the entries of the `old` log, after it appended to its `copy`.
+/// A snapshot in the old log would have moved its purge mark beyond the converted entries.
+fn is_cleaned_up(old: &LogState, copy: &LogState) -> bool {
+    let source_end = RedbNote::read(&copy.note).source_end.map(LogIndex);
+    old.bounds.is_none() && last_index(old) < source_end && !is_unused(copy)
 }
 
 /// Whether the FastLog `copy` has an entry or a vote that the `old` log lacks, and has not superseded.

@@ -127,6 +127,12 @@ pub(super) fn has_no_value(field: &str, row: &[u8]) -> bool {
     number == ABSENT || field.split(',').any(|step| step.trim() == format!("none {number}"))
 }
 
+/// Whether `row` consists of two numbers that `step` reads and a `bool`, as a vote of openraft does.
+pub(super) fn is_two_numbers_and_flag(step: &str, row: &[u8]) -> bool {
+    let second = read_step(step, row).and_then(|(_, rest)| read_step(step, rest));
+    matches!(second, Some((_, [0 | 1])))
+}
+
 fn follow_steps(field: &str, row: &[u8]) -> Option<u64> {
     let mut number = None;
     let mut rest = row;

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use super::numbers::{has_no_value, read_field};
+use super::numbers::{has_no_value, is_two_numbers_and_flag, read_field};
 use super::redb_file::RedbFile;
 use super::{Converted, json};
 use raftlog_model::bytes::crc32;
@@ -17,8 +17,18 @@ const HARD_STATE: &str =
 /// The same for the vote of openraft in JSON.
 const JSON_VOTE: &str =
     r#"{"current_term":"json leader_id.term","vote":"json leader_id.node_id, none 0"}"#;
+/// The same in bincode 1, postcard and bincode 2, each after the step that reads one of its numbers.
+const BINARY_VOTES: [(&str, &str); 3] = [
+    ("u64le", r#"{"current_term":"u64le","vote":"u64le, u64le, none 0"}"#),
+    ("varint", r#"{"current_term":"varint","vote":"varint, varint, none 0"}"#),
+    ("bincode", r#"{"current_term":"bincode","vote":"bincode, bincode, none 0"}"#),
+];
 /// A record that has the vote in an unknown place.
 const OPAQUE_VOTE: &str = r#"{"vote":"unknown"}"#;
+
+/// The usual keys of a candidate. A node that has not voted may have no such row, and its layout then has none.
+const CANDIDATE_KEYS: [&str; 6] =
+    ["voted_for", "voted-for", "votedFor", "VotedFor", "vote", "LastVoteCand"];
 
 /// Begins the value that a conversion stores instead of a record whose contents are in the HardState.
 const SUPPLEMENT: &[u8] = br#"{"in":"#;
@@ -73,7 +83,31 @@ impl Converted<'_> {
             let has_voted_here = own_term > self.noted_number("left_terms.1").unwrap_or(0);
             return Ok(old_term > own_term && (has_voted_here || !self.has_appended()));
         }
-        Ok(!self.has_appended() && changed.any(|record| self.has_other_vote(record)))
+        if self.has_appended() {
+            return Ok(false);
+        }
+        Ok(changed.any(|record| self.has_other_vote(record)) || self.has_first_vote(file)?)
+    }
+
+    /// Whether a candidate has appeared beside the term, in a log that had none at the conversion.
+    fn has_first_vote(&self, file: &RedbFile<'_>) -> io::Result<bool> {
+        let records = self.noted_list("described.layout.record");
+        let record_with = |role| records.iter().find(|record| json::find(record, role).is_some());
+        if record_with("vote").is_some() {
+            return Ok(false);
+        }
+        let Some(of_term) = record_with("current_term") else { return Ok(false) };
+        let Some(table) = self.table_of(of_term).and_then(|name| file.table(&name)) else {
+            return Ok(false);
+        };
+        for key in CANDIDATE_KEYS {
+            let is_listed = records.iter().any(|record| json::find(record, "key") == Some(key));
+            let own_row = self.own_row(json::find(of_term, "table").unwrap_or(""), key, true);
+            if !is_listed && own_row.is_none() && file.value_of(table, key, self.name)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn records_in(&self, file: &RedbFile<'_>) -> io::Result<Vec<Record<'_>>> {
@@ -133,14 +167,19 @@ impl Converted<'_> {
             json::find(fields, "current_term").and_then(|field| read_field(field, row))
                 >= Some(left_term)
         };
-        [HARD_STATE, JSON_VOTE].into_iter().find(has_term).unwrap_or(OPAQUE_VOTE)
+        let mut candidates = vec![HARD_STATE, JSON_VOTE];
+        for (step, fields) in BINARY_VOTES {
+            if is_two_numbers_and_flag(step, row) {
+                candidates.push(fields);
+            }
+        }
+        candidates.into_iter().find(has_term).unwrap_or(OPAQUE_VOTE)
     }
 
     /// Whether `record` names an entry that the group has not reached, as it does after a snapshot.
     fn points_beyond_log(&self, record: &Record<'_>) -> bool {
         // The state machine of the FastLog build stores a snapshot before the log does.
-        let may_be_own = self.has_appended() || self.is_known_to_have_started;
-        if record.is_of_state_machine() && may_be_own {
+        if record.is_of_state_machine() && self.is_known_to_have_run() {
             return false;
         }
         let mut index = record.old("purged").max(record.old("snapshot"));
@@ -185,6 +224,6 @@ impl Converted<'_> {
             return false;
         }
         // Either row may be the later one, unless the FastLog has never run.
-        record.was_copied && !self.is_known_to_have_started
+        record.was_copied && !self.is_known_to_have_run()
     }
 }
