@@ -86,9 +86,13 @@ fn groups_with_gaps(grouping: Grouping, mark: MarkEncoding, count: usize) -> Cas
     for history in histories.iter_mut().take(count) {
         history.entries.drain(..2);
     }
+    node_of(grouping, mark, &histories)
+}
+
+fn node_of(grouping: Grouping, mark: MarkEncoding, histories: &[History]) -> Case {
     let case = Case::empty();
     fs::create_dir(case.path("n")).unwrap();
-    RaftRsStore::plain(grouping, mark).files(&histories).contents.write(&case.path("n/raft.redb"));
+    RaftRsStore::plain(grouping, mark).files(histories).contents.write(&case.path("n/raft.redb"));
     case
 }
 
@@ -100,6 +104,16 @@ fn a_mark_that_other_groups_confirm_shows_lost_entries() {
             let report = groups_with_gaps(grouping, mark, 1).json("verify n");
             assert_eq!(problem_codes(&report), ["R101"], "{grouping:?} {mark:?}");
         }
+    }
+}
+
+#[test]
+fn the_initial_mark_of_new_groups_confirms_nothing() {
+    // The application has compacted the last group, and updates its mark only at a snapshot.
+    let mut histories = [1, 2, 3, 4].map(|group| History::after(Some(group), (5, 4), 9));
+    histories[3].entries.drain(..2);
+    for mark in [MarkEncoding::Metadata, MarkEncoding::BigEndian] {
+        assert!(is_unchecked(&node_of(Grouping::TablesPerGroup, mark, &histories), "n"));
     }
 }
 

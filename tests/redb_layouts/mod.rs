@@ -14,6 +14,7 @@ mod lifecycle;
 mod lost_start;
 mod other_formats;
 mod own_store;
+mod plain_numbers;
 mod program;
 mod property;
 mod purge_marks;

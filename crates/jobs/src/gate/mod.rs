@@ -278,6 +278,15 @@ impl Gate<'_> {
             }
             judged.has_errors = report.findings.errors() > 0 || report.problem.is_some();
             judged.foreseen = start::foreseen(preview.fs.as_ref(), &report);
+            // Afterwards the layout is that of the journal, on which the search may improve.
+            let binding = judged.change.redb_layout.clone().filter(|layout| layout.is_binding);
+            if !judged.foreseen.is_empty()
+                && let Some(layout) = binding
+            {
+                let open = &ConfirmedLayout::added_to(Some(&layout.not_binding()), self.open);
+                let later = Gate { open, ..*self }.verify(&preview.fs, &path, new_log, observer)?;
+                judged.foreseen = start::foreseen(preview.fs.as_ref(), &later);
+            }
             if change.lineage == Lineage::Earlier && report.findings.errors() > 0 {
                 judged.change.conditions.push(procedures::STILL_DAMAGED.to_owned());
             }

@@ -12,6 +12,10 @@ use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::words::Topic;
 use raftlog_model::{LogIndex, LogState};
 
+/// An application may begin a group after a made-up mark: 5 in TiKV, and 10 in CockroachDB. Such a mark
+/// does not show that a compaction updates the record.
+const INITIAL_MARK_MAX: LogIndex = LogIndex(10);
+
 /// One way to read the purge marks of a file.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Form {
@@ -51,6 +55,7 @@ impl ConfirmedMarks {
             for reading in readings(&state) {
                 let tally = tallies.entry(reading.form).or_default();
                 match reading.agreement {
+                    Agreement::Confirmed if reading.index <= INITIAL_MARK_MAX => {}
                     Agreement::Confirmed => tally.confirmed += 1,
                     Agreement::LeavesGap => tally.with_gap += 1,
                     Agreement::Contradicted => tally.contradicted += 1,

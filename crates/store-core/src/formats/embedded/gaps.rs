@@ -156,6 +156,16 @@ fn unknown_purge_mark() -> RollbackGap {
     RollbackGap::new(RollbackRoute::Layout, cause, advice).after_purge()
 }
 
+/// Without a purge mark, the old application takes the start of its log from its snapshot record.
+fn bound_by_snapshot(description: &RecordedLayout) -> Option<RollbackGap> {
+    let record = description.snapshot_in_place_of_mark()?;
+    let cause = format!(
+        "the file has no purge mark, so the log must continue the snapshot in the {record}"
+    );
+    let advice = "on FastLog, let the application go on updating that record at each snapshot";
+    Some(RollbackGap::new(RollbackRoute::Migrate, cause, advice).after_purge())
+}
+
 /// Whether the conversion of this group has shown that its application stores neither a purge mark nor a
 /// commit index in redb, so that it misses neither after a rollback.
 pub fn stores_no_marks(state: &LogState) -> bool {
@@ -379,6 +389,9 @@ impl<'d> Departure<'d> {
                     follows_term_without_vote: gap.follows_term_without_vote,
                     ..lacks_field
                 });
+            }
+            if gaps.is_empty() {
+                gaps.extend(bound_by_snapshot(&description));
             }
         } else if let Some(layout) = GroupLayout::of(&state) {
             if !layout.writes_records() && layout.codec() != ValueCodec::Raw {

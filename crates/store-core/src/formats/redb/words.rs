@@ -135,7 +135,9 @@ impl Words {
             "upto", "through", "v",
         ];
         let is_filler = |word: &str| {
-            FILLERS.contains(&word) || word == "id" && (self.says_log() || topic == Topic::Purge)
+            let is_of_id = word == "id" && (self.says_log() || topic == Topic::Purge);
+            let is_of_field = word == "meta" && (self.says_index() || self.says_term());
+            FILLERS.contains(&word) || is_of_id || is_of_field
         };
         let has_topic = |word: &str| Words::of(word.as_bytes()).topic() == Some(topic);
         self.topic() == Some(topic)
@@ -178,11 +180,12 @@ impl Words {
         self.has_part(&["snapshotmeta", "snapmeta"])
     }
 
-    /// Whether the value counts compactions. `compacted_count` counts entries, and may be an index.
-    fn counts_compactions(&self) -> bool {
-        const EVENTS: [&str; 5] =
-            ["compaction", "compactions", "truncation", "truncations", "purges"];
-        self.has(&EVENTS) && self.has(&["count", "counter", "num", "runs", "total"])
+    /// Whether the value counts compactions or commits. `compacted_count` counts entries, and may be an index.
+    fn counts_events(&self) -> bool {
+        const EVENTS: [&str; 6] =
+            ["commit", "compaction", "compactions", "truncation", "truncations", "purges"];
+        let says_number = self.has(&["count", "counter", "num", "runs", "total"]);
+        self.has(&["commits"]) || (self.has(&EVENTS) && says_number)
     }
 
     /// Whether the value is computed from the bytes of a snapshot.
@@ -281,7 +284,7 @@ impl Words {
         let is_for_both =
             self.words.first().is_some_and(|first| first == "term") || self.has(&["and"]);
         let says_other =
-            self.has_part(&OTHER_PARTS) || self.has(&OTHER_WORDS) || self.counts_compactions();
+            self.has_part(&OTHER_PARTS) || self.has(&OTHER_WORDS) || self.counts_events();
         Some(match () {
             () if self.has_part(&["appl"]) && !self.has_part(&["application", "member"]) => {
                 Topic::Applied

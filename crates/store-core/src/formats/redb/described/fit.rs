@@ -47,14 +47,17 @@ impl<'l> EntryReader<'l> {
         let read = |what: &str, field: &Field| {
             field.number(&self.value, row).ok_or_else(|| BadRow {
                 code: Code::UNDECODABLE,
-                why: format!("has no {what} at `{field}`{}", compression_words(row)),
+                why: format!(
+                    "has no readable {what} (layout field `{field}`){}",
+                    compression_words(row)
+                ),
             })
         };
         let term = self.layout.log.term.as_ref().map_or(Ok(0), |field| read("term", field))?;
         if let Some(field) = &self.layout.log.index {
             let found = read("index", field)?;
             if found != index.0 {
-                let why = format!("has {found} at `{field}`, which is not its index");
+                let why = format!("says that its index is {found} (layout field `{field}`)");
                 return Err(BadRow { code: Code::WRONG_INDEX, why });
             }
         }

@@ -13,7 +13,7 @@ use crate::formats::redb::described::rows::visit_rows;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
 use crate::formats::redb::types::{TableTypes, Type};
-use crate::formats::redb::words::{Topic, Words, is_exact, may_name_record};
+use crate::formats::redb::words::{Topic, Words, is_exact, may_name_record, topic};
 use raftlog_model::GroupId;
 
 /// Every row of a table with no more rows may be a record. In a larger one it needs a telling name.
@@ -126,6 +126,19 @@ impl<'t> Small<'t> {
             Some(())
         })?;
         Some((self.table.name.clone(), members.join(",")))
+    }
+
+    /// The group in the key of a record, as in `(7, "vote")` or `7/vote`.
+    pub fn group_in_key(&self) -> Option<GroupId> {
+        let first = self.members.first()?;
+        let is_only_group = self.members.len() > 1 || Words::of(&self.key).topic().is_none();
+        if is_only_group {
+            return Some(GroupId::named(first));
+        }
+        let is_number = |part: &&str| part.parse::<u64>().is_ok();
+        let is_name = |part: &&str| !part.contains('{') && topic(part).is_none();
+        let number = first.split(['/', ':', '.', '_', '-']).find(is_number);
+        number.or_else(|| first.split(['/', ':']).find(is_name)).map(GroupId::named)
     }
 
     /// Whether the type of the table says nothing about the value.

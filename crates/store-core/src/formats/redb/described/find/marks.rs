@@ -163,7 +163,7 @@ impl Log<'_> {
                 let by_name = || {
                     let is_plain = |it: &Item| {
                         let is_like_entries = Family::of(&it.field) == self.context.family;
-                        it.width() == Some(8)
+                        it.width() == Some(8) && it.counter() < Some(LONE_INDEX_END)
                             || !row.is_encoded_by_program()
                             || is_like_entries && it.counter() > Some(0)
                     };
@@ -375,6 +375,10 @@ impl Log<'_> {
             return Some(self.unless_id(row, topic, fields));
         }
         let mut ids = self.ids_by_position(row);
+        // The upper half of a small number of eight bytes is no term.
+        if row.value.len() == size_of::<u64>() {
+            ids.retain(|id| !matches!(id.numbers(), [Some(1..), Some(0)]));
+        }
         if topic == Topic::Snapshot {
             ids.extend(self.heads_of_snapshot(row));
         }

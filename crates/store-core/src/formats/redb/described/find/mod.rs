@@ -417,6 +417,8 @@ fn examine(
     let has_own_messages = family == Some(Family::Protobuf) && !fits_raft_rs;
     let is_of_raft_rs = fits_raft_rs || groups.iter().any(Shown::has_conf_state);
     let is_telling = given.is_some() || entries.len() >= CODEC_ROWS_MIN;
+    let is_candidate = |row: &Small<'_>| row.topic == Some(Topic::Vote) && row.is_named_for_vote();
+    let has_named_candidate = candidate.has_groups() && all_rows.iter().any(is_candidate);
     let context = |group: &Shown<'_>| Context {
         codec: codecs.iter().copied().find(|codec| codec.is_of_openraft() && is_telling),
         family,
@@ -426,6 +428,7 @@ fn examine(
         has_leader,
         has_own_messages,
         is_of_raft_rs,
+        has_named_candidate,
     };
     let votes_in = |family| {
         let of_group = |group: &Shown<'_>| {
@@ -444,7 +447,6 @@ fn examine(
     if has_varints {
         votes = votes_in(family);
     }
-    let context = |group: &Shown<'_>| Context { family, ..context(group) };
     // A codec that other data fit too must also read the vote.
     let is_evident =
         |codec: ValueCodec| has_entries && (given.is_some() || !codec.may_match_by_chance());
@@ -454,6 +456,12 @@ fn examine(
         return Ok(None);
     }
     let located = numbers.locate(&entries, votes.first().and_then(Votes::term), codec);
+    // The current term may have shown that another field is the term, in another byte order.
+    let family = match (family, located.family(&entries)) {
+        (Some(Family::Little | Family::Big), own @ Some(Family::Little | Family::Big)) => own,
+        _ => family,
+    };
+    let context = |group: &Shown<'_>| Context { family, ..context(group) };
     let outliers = numbers.outliers(&entries, &located, votes.iter().filter_map(Votes::term).max());
 
     let (says_log, says_raft) = candidate.names();
@@ -510,7 +518,7 @@ fn examine(
         && first.rows.iter().any(|(row, _)| row.is_hard_state_of_raft_rs());
     if candidate.is_guess && !has_usual_keys {
         let words = format!(
-            "the log is empty, so raftlog only assumes that its keys are `{}`",
+            "raftlog finds no entries, and so only assumes that their keys are `{}`",
             candidate.key
         );
         doubts.push(Doubt::guess(Subject::Keys, words));
@@ -558,8 +566,8 @@ fn shown_groups<'r>(
     }
     if candidate.has_groups() && ids == [GroupId::Unnamed] {
         // A log without entries has its groups only in the keys of its records.
-        let in_key = |row: &Small<'_>| Some(GroupId::named(row.key_pattern().split(',').next()?));
-        ids = all_rows.iter().filter(|row| row.is_named_for_vote()).filter_map(in_key).collect();
+        let votes = all_rows.iter().filter(|row| row.is_named_for_vote());
+        ids = votes.filter_map(Small::group_in_key).collect();
         ids.dedup();
         ids.truncate(GROUPS_MAX);
     }
@@ -723,6 +731,10 @@ fn listed(mut records: Records, groups: &[Shown<'_>]) -> Vec<Record> {
 
 /// The doubt about term and vote. What one group proves holds for all.
 fn vote_doubt(votes: &[Votes], layout: &LogLayout, has_terms: bool) -> Option<Doubt> {
+    // A group without that row proves nothing about it.
+    if let Some(guessed) = votes.iter().find(|votes| votes.has_unnamed_vote) {
+        return guessed.doubt.clone();
+    }
     let is_proven = |votes: &Votes| votes.doubt.is_none() && votes.term().is_some();
     if !votes.iter().any(is_proven)
         && let Some(doubt) = votes.iter().find_map(|votes| votes.doubt.clone())
@@ -753,11 +765,12 @@ fn dependent_doubt(
     let (subject, words) = match (is_doubted(Subject::Terms), is_doubted(Subject::Vote)) {
         (true, false) if groups.iter().zip(votes).any(is_by_position) => (
             Subject::Vote,
-            "raftlog finds them by the terms of the entries, which are not confirmed",
+            "the term and the vote are inferred from the terms of the entries, which are not confirmed",
         ),
-        (false, true) if needs_current_term => {
-            (Subject::Terms, "raftlog finds them by the current term, which is not confirmed")
-        }
+        (false, true) if needs_current_term => (
+            Subject::Terms,
+            "the terms of the entries are inferred from the current term, which is not confirmed",
+        ),
         _ => return None,
     };
     Some(Doubt { is_dependent: true, ..Doubt::guess(subject, words.to_owned()) })

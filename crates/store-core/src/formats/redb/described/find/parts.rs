@@ -88,7 +88,9 @@ pub fn entrances<'b>(of: &Type, bytes: &'b [u8]) -> Vec<(Vec<Step>, Type, &'b [u
     let framed = |(steps, _, bytes): &(Vec<Step>, Type, &'b [u8])| {
         lengths.map(Step::Length).into_iter().find_map(|length| {
             let inside = bytes.get(length.take(bytes)?.1..).filter(|it| !it.is_empty())?;
-            Some((with_step(steps, length), Type::Bytes(None), inside))
+            // The number 4 in eight bytes looks like a frame of four zeros.
+            let is_number = bytes.len() == size_of::<u64>() && inside.iter().all(|byte| *byte == 0);
+            (!is_number).then(|| (with_step(steps, length), Type::Bytes(None), inside))
         })
     };
     let frames: Vec<_> =

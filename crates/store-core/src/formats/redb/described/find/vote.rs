@@ -42,6 +42,8 @@ pub struct Context {
     pub has_own_messages: bool,
     /// Whether the entries or a ConfState show that the library is raft-rs, which has 0 for no vote.
     pub is_of_raft_rs: bool,
+    /// Whether any group of the file has a row that is named for its vote.
+    pub has_named_candidate: bool,
     /// A codec of openraft in which all entries decode.
     pub codec: Option<ValueCodec>,
 }
@@ -143,6 +145,8 @@ impl Claim {
 pub struct Votes {
     pub claims: Vec<(usize, Claim)>,
     pub doubt: Option<Doubt>,
+    /// Whether the vote is guessed to be in a row whose name says nothing.
+    pub has_unnamed_vote: bool,
 }
 
 impl Votes {
@@ -153,7 +157,7 @@ impl Votes {
     pub fn find(rows: &[&Small<'_>], context: Context) -> Votes {
         let Some((at, claim)) = current_term(rows, context) else { return Votes::default() };
         let rows = || rows.iter().copied().enumerate();
-        let mut votes = Votes { claims: vec![(at, claim.clone())], doubt: None };
+        let mut votes = Votes { claims: vec![(at, claim.clone())], ..Votes::default() };
         if claim.vote.is_none() {
             // The types of redb, and a single byte, say nothing about the program's serialiser.
             let shows_family = rows()
@@ -170,9 +174,11 @@ impl Votes {
             named.order_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
             votes.add_vote(&named, claim.term.unwrap_or_default(), context);
             let table = rows().nth(at).map(|(_, row)| &row.table.name);
-            if votes.claims.len() == 1 && votes.doubt.is_none() {
+            // A group that has not voted may lack the row that the other groups have.
+            if votes.claims.len() == 1 && votes.doubt.is_none() && !context.has_named_candidate {
                 let beside = others().filter(|(_, row)| Some(&row.table.name) == table);
                 votes.claims.extend(unnamed_vote(beside, context));
+                votes.has_unnamed_vote = votes.claims.len() > 1;
             }
             for (of, claim) in votes.claims.iter_mut().skip(1) {
                 let is_stray =

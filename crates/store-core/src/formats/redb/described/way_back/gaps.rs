@@ -72,6 +72,14 @@ impl LayoutGap {
 }
 
 impl RecordedLayout {
+    /// The place of the snapshot record, if the layout has no purge mark.
+    pub(in crate::formats) fn snapshot_in_place_of_mark(&self) -> Option<String> {
+        if self.layout.has(Role::Purged) {
+            return None;
+        }
+        self.layout.fields(Role::Snapshot).next().map(|(record, _)| record.words())
+    }
+
     /// What a rollback of the group with this `state` will lack.
     pub(in crate::formats) fn gaps(&self, state: &LogState, lookup: Lookup<'_>) -> Vec<LayoutGap> {
         let (layout, mut gaps) = (&self.layout, Vec::new());

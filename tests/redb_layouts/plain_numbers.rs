@@ -1,0 +1,121 @@
+//! Stores whose records are bare numbers, which also have other readings.
+
+use std::fs;
+use std::ops::RangeInclusive;
+
+use raftlog::fastlog::{FastLog, Options};
+use raftlog::model::{Candidate, Term};
+use redb::{Database, TableDefinition};
+use serde_json::{Value, json};
+
+use super::own_store;
+use crate::support::case::Case;
+use crate::support::problem_codes;
+use crate::support::redb_builder::{Rows, TextRows, write_redb};
+
+/// A term and a command with its length, as bincode 1 writes them.
+fn row(index: u64, term: u64) -> Vec<u8> {
+    let command = format!("set k{}={}", index * 7 % 13, "v".repeat(index as usize % 9));
+    let length = command.len() as u64;
+    [&term.to_le_bytes(), &length.to_le_bytes(), command.as_bytes()].concat()
+}
+
+/// The term is 3 up to index 100, and then 5.
+fn rows(indexes: RangeInclusive<u64>) -> Rows {
+    indexes.map(|index| (index, row(index, if index <= 100 { 3 } else { 5 }))).collect()
+}
+
+fn records(numbers: &[(&'static str, u64)]) -> TextRows {
+    numbers.iter().map(|(key, number)| (*key, number.to_le_bytes().to_vec())).collect()
+}
+
+fn empty_node() -> Case {
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    case
+}
+
+/// A node that has voted for node 3 in term 6, and has these further records.
+fn node(entries: Rows, numbers: &[(&'static str, u64)]) -> Case {
+    let case = empty_node();
+    let mut all = records(&[("current_term", 6), ("voted_for", 3)]);
+    all.extend(records(numbers));
+    write_redb(&case.path("n/raft.redb"), &[("raft_log", entries)], &[("state", all)]);
+    case
+}
+
+/// The value at `pointer` in each group that `inspect` shows.
+fn of_groups(case: &Case, pointer: &str) -> Vec<Value> {
+    let report = case.json("inspect n");
+    let groups = report["result"]["groups"].as_array().unwrap();
+    groups.iter().map(|group| group.pointer(pointer).cloned().unwrap_or_default()).collect()
+}
+
+#[test]
+fn a_counter_is_not_the_vote_of_a_group_that_has_not_voted() {
+    let case = empty_node();
+    let unvoted = records(&[("boots", 4), ("current_term", 6)]);
+    let voted = records(&[("boots", 4), ("current_term", 6), ("voted_for", 2)]);
+    let logs = [("log_1", rows(91..=120)), ("log_2", rows(91..=120))];
+    write_redb(&case.path("n/raft.redb"), &logs, &[("meta_1", unvoted), ("meta_2", voted)]);
+    let layout = case.out("inspect n --layout");
+    assert_eq!(layout.matches("\nvote = ").count(), 1, "{layout}");
+    assert!(layout.contains("key = \"voted_for\"\nvote = "), "{layout}");
+}
+
+#[test]
+fn the_number_4_is_not_the_length_of_four_zeros() {
+    let case = node(rows(5..=300), &[("last_purged_index", 4), ("last_purged_term", 3)]);
+    assert!(case.out("inspect n --layout").contains("purged = \"u64le\""));
+    case.says("inspect n", 0, &["up to entry 4 of term 3"]);
+}
+
+#[test]
+fn a_commit_index_beyond_the_log_is_damage() {
+    let case = node(rows(1..=297), &[("commit_index", 300)]);
+    assert_eq!(problem_codes(&case.report(1, "verify n")), ["R105"]);
+}
+
+#[test]
+fn the_halves_of_a_number_are_not_an_index_and_a_term() {
+    let case = node(rows(3..=120), &[("snapshot_meta_index", 2), ("snapshot_meta_term", 3)]);
+    case.says("inspect n", 0, &["up to entry 2 of term 3"]);
+}
+
+#[test]
+fn the_groups_of_an_empty_log_are_taken_from_the_keys_of_its_records() {
+    let case = empty_node();
+    let numbers =
+        [("1/currentTerm", 4), ("1/votedFor", 3), ("7/currentTerm", 7), ("7/votedFor", 2)];
+    write_redb(&case.path("n/raft.redb"), &[], &[("state", records(&numbers))]);
+    let database = Database::open(case.path("n/raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    drop(transaction.open_table(TableDefinition::<(u64, u64), &[u8]>::new("wal")).unwrap());
+    transaction.commit().unwrap();
+    drop(database);
+    assert_eq!(of_groups(&case, "/group"), [json!("1"), json!("7")]);
+    assert_eq!(of_groups(&case, "/hard_state/term"), [json!(4), json!(7)]);
+}
+
+#[test]
+fn the_rollback_of_a_log_without_a_purge_mark_depends_on_its_snapshot() {
+    let numbers = [("last_included_index", 90), ("last_included_term", 3), ("commit_index", 118)];
+    let case = node(rows(91..=120), &numbers);
+    case.says("migrate n --in-place", 0, &["unless the application deletes entries beyond"]);
+    case.says("inspect n -v", 0, &["last_included_index", "updating that record"]);
+}
+
+#[test]
+fn the_dry_run_of_a_rollback_finds_the_terms_of_a_log_that_was_empty() {
+    let case = node(Rows::new(), &[]);
+    case.out("migrate n --in-place");
+    let (new, old) = (case.path("n/raft.redb.fastlog"), case.path("n/raft.redb"));
+    let (log, group) = FastLog::on_disk_replacing(new, old, None, &Options::default()).unwrap();
+    own_store::vote(&log, group, Term(8), Some(Candidate::Id(3))).unwrap();
+    let entries = [(1, 7), (2, 7), (3, 7), (4, 8), (5, 8), (6, 8)];
+    let entries = entries.map(|(index, term)| (Term(term), row(index, term)));
+    own_store::replace(&log, group, 1, &entries).unwrap();
+    drop(log);
+    case.out("migrate n --to redb --in-place --dry-run");
+    case.out("migrate n --to redb --in-place");
+}
