@@ -64,6 +64,12 @@ impl Place {
         // Without its log, a directory may pass for the store of another program that shares it.
         let is_other_store =
             |it: &Recognised| it.format != backup.format() && absolute(fs, &it.store) == top;
+        let names_fastlog =
+            found.is_some_and(|found| found.format == Format::FastLog && is_other_store(found));
+        if names_fastlog && unpacked.fs.list(unpacked.path).is_err() {
+            let what = "it is a FastLog, which cannot hold the file of another log";
+            return Err(Error::Misfit(what.to_owned()));
+        }
         let own = own.filter(|it| !is_other_store(&it.opened.description));
         // The only redb file that is left may be the state machine.
         let is_database = |found: &Recognised| {
