@@ -83,6 +83,7 @@ fn hard_states(session: &Session, arguments: &Dump, opened: &OpenStore) -> Resul
         grants: grants.collect(),
         groups: outcome.overview.groups,
         not_read: NotRead::of(opened.store.as_ref()),
+        durability: opened.store.durability(),
         // A write that is in progress would be reported as a torn write.
         findings: if arguments.selection.follow { Findings::default() } else { outcome.findings },
         is_without_entries: arguments.state,

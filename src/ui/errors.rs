@@ -464,8 +464,8 @@ pub fn with_archives(fs: &Arc<dyn Fs>, dir: &Path) -> Option<Step> {
 
 /// The hints for a redb file in which no log was found.
 fn ways_to_find_log(path: &Path, context: &Context) -> Vec<Step> {
-    let say = "if all replicas have moved away from this node, save the output of `inspect --layout` \
-               for another node as raft.layout, and pass that file to --redb-layout";
+    let say = "if the application has removed all Raft groups from this node, save the output of \
+               `inspect --layout` for another node as raft.layout, and pass that file to --redb-layout";
     let is_file = context.fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
     if !is_file || context.has_flag("--redb-layout") {
         return with_each_table(path, context);
@@ -475,7 +475,11 @@ fn ways_to_find_log(path: &Path, context: &Context) -> Vec<Step> {
             vec![Step::both(say, context.without_tables("--redb-layout raft.layout"))]
         }
         Some(SignOfNoGroup::NoEntries) => {
-            with_each_table(path, context).into_iter().chain([Step::say(say)]).collect()
+            let of_state = "if this file has only the state machine, specify the node's directory";
+            let mut steps = vec![Step::say(of_state)];
+            steps.extend(with_each_table(path, context));
+            steps.push(Step::say(say));
+            steps
         }
         None => with_each_table(path, context),
     }
@@ -629,7 +633,11 @@ pub fn for_migrate(
         migrate::Error::Findings { outcome } => {
             let failure = Failure::new(Kind::Damaged, message);
             let failure = match acceptable_codes(&outcome.findings) {
-                Some(codes) => failure.command(context.rerun_with(&format!("--accept {codes}"))),
+                Some(codes) => {
+                    let accept = context.rerun_with(&format!("--accept {codes}"));
+                    failure
+                        .hints([Step::both("to go ahead and keep these errors in the log", accept)])
+                }
                 None if context.has("compact") => {
                     failure.hint("only a log without errors can be compacted")
                 }
@@ -637,7 +645,8 @@ pub fn for_migrate(
                     .hint("convert an intact backup of this node, not the log of another node"),
             };
             let repair = remedy::repair_command(&outcome.findings);
-            (failure.hints(repair.map(Step::run)).command(context.on_path("verify")), Some(outcome))
+            let verify = Step::both("to see the remedies", context.on_path("verify"));
+            (failure.hints([verify]).hints(repair.map(Step::run)), Some(outcome))
         }
         migrate::Error::Unfit { outcome, .. } => {
             let mut failure = Failure::new(Kind::Refused, message);

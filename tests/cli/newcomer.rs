@@ -105,7 +105,8 @@ fn a_conversion_says_in_one_line_when_a_rollback_needs_more() {
         shell.prints(0, &format!("raftlog {convert} --dry-run -v"), flag);
         let printed = shell.run(0, &format!("raftlog {convert}"));
         let notes = Vec::from_iter(printed.lines().filter(|line| line.starts_with("  note ")));
-        assert!(matches!(notes[..], [note] if note.contains("works until")), "{printed}");
+        let [note] = notes[..] else { panic!("{printed}") };
+        assert!(note.contains("works until") && note.len() <= 80, "{note}");
         shell.run(0, &format!("raftlog migrate {log} {log}-back.redb --to redb"));
     }
 }

@@ -131,7 +131,7 @@ fn doubts_about_a_layout_are_in_plain_words() {
     let fields = "is the term: the 1st field (7) or the 3rd field (1)";
     case.says("verify 04-postcard-purged", 3, &[fields]);
     case.says("migrate one-term new", 12, &["term and vote are both 1, so their order is unknown"]);
-    case.says("migrate 03-bincode new", 0, &["works until the application deletes old entries"]);
+    case.says("migrate 03-bincode new", 0, &["works until old entries are deleted"]);
 }
 
 #[test]

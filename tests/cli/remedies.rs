@@ -116,7 +116,7 @@ fn a_lost_log_is_explained_in_these_words() {
         },
         {
           "command": null,
-          "say": "If this is the sole voter, restore a backup"
+          "say": "If this is the sole voter, restore a backup from before the fault"
         },
         {
           "command": null,

@@ -42,6 +42,7 @@ fn a_level_other_than_1_is_shown_with_what_it_can_lose() {
             "migrate d --in-place",
             "inspect d",
             "verify d",
+            "dump d --state",
             "backup d b.tar",
             "restore b.tar copy",
         ] {
@@ -98,6 +99,7 @@ fn the_old_path_names_the_converted_node() {
 fn a_backup_of_the_old_log_is_restored_to_its_old_path() {
     let case = node("02-json");
     case.run(0, "raftlog backup d/raft.redb b.tar; raftlog migrate d/raft.redb --in-place");
+    case.says("restore b.tar d/raft.redb.fastlog --in-place", 12, &["it is a FastLog"]);
     case.run(0, "raftlog restore b.tar d/raft.redb --in-place");
     case.run(0, "cmp d/raft.redb 02-json/raft.redb; test ! -e d/raft.redb.fastlog");
 }
@@ -151,10 +153,9 @@ fn only_a_log_that_has_lost_its_beginning_is_called_purged() {
 #[test]
 fn the_rollback_is_one_sentence_and_its_reasons_need_verbose() {
     let case = node("02-json");
-    for (log, sentence) in [
-        ("02-json", "works until the application deletes old entries"),
-        ("10-onebucket", "has not voted"),
-    ] {
+    for (log, sentence) in
+        [("02-json", "works until old entries are deleted"), ("10-onebucket", "has not voted")]
+    {
         let plan = case.says(&format!("migrate {log} --dry-run"), 0, &[sentence, "inspect -v"]);
         assert_eq!(plan.matches("  note").count(), 1, "{plan}");
         case.run(0, &format!("raftlog migrate {log} --in-place"));
@@ -170,6 +171,7 @@ fn a_shared_file_is_refused_with_what_each_command_does_to_its_data() {
     let refusal = case.says("migrate d --in-place", 12, &wanted);
     case.run(0, raftlog_commands(&refusal)[0]);
     assert!(case.path("d/state.redb").is_file());
+    case.says("inspect d", 0, &["`migrate --to redb` and --other-tables-from"]);
 }
 
 #[test]
@@ -199,6 +201,7 @@ fn flags_that_do_not_exist_lead_to_those_that_do() {
     for flags in ["--threshold 100 --interval 50", "--flush-policy batch --threshold 100"] {
         case.says(&format!("simulate {flags}"), 2, &["--flush batch:100,50"]);
     }
+    case.says("migrate d --to rdb --in-place", 2, &["raftlog migrate d --to redb --in-place"]);
     let guess = "migrate --source 02-json --dest new --segment-size 1MB";
     case.says(guess, 2, &["size of segments", "migrate SRC DST"]);
 }

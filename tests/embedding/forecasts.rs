@@ -332,6 +332,7 @@ fn a_conversion_names_the_placeholder_and_the_build_to_start() {
     let plan = case.json("migrate n --in-place --dry-run");
     assert!(plan["next"][0]["command"].as_str().unwrap().contains("migrate n"), "{plan}");
     assert!(plan["next"][1]["say"].as_str().unwrap().starts_with("start the FastLog"), "{plan}");
+    case.says("migrate n --in-place --dry-run", 0, &["raft.redb will be a placeholder"]);
 
     let wanted = ["raft.redb is now a placeholder", "must stay", "corrupted"];
     let printed = case.says("migrate n --in-place", 0, &wanted);

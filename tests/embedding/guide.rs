@@ -81,7 +81,7 @@ fn an_entry_whose_leader_is_unknown_is_refused_by_the_dry_run_too() {
         assert!(errors.contains("entry 182"), "{errors}");
         // The only advice is to keep the log. No backup is needed.
         let hints: Vec<_> = errors.lines().filter_map(|line| line.strip_prefix("hint: ")).collect();
-        let keep = "the log is intact, and the application can continue to use it on FastLog. To roll back, let the application write its own store, with `export_to` (adapters only)";
+        let keep = "the log is intact, and the application can continue to use it on FastLog. To roll back, call the adapter's `export_to` in the application's code, which then writes its own store";
         assert_eq!(hints, [keep], "{errors}");
     }
     assert_eq!(names_in(dir.path()), ["log.redb.fastlog"]);

@@ -270,7 +270,8 @@ impl<'c> Guess<'c> {
                 Some(format!("{value}s"))
             }
             Some(value) if has_fixed_values(flag) => {
-                let Some(choice) = choice_of(flag, value) else {
+                let choice = choice_of(flag, value).or_else(|| misspelt_choice(flag, value));
+                let Some(choice) = choice else {
                     return self.add_value(&typed, value);
                 };
                 Some(choice)
@@ -432,6 +433,16 @@ impl<'c> Guess<'c> {
         self.flags.extend(["--to".to_owned(), format.clone()]);
         Some(format)
     }
+}
+
+/// The only choice of `flag` that differs from `value` by one letter.
+fn misspelt_choice(flag: &Arg, value: &str) -> Option<String> {
+    /// One letter turns a shorter word, such as a durability level, into any other.
+    const LETTERS_MIN: usize = 3;
+    let mut close = shown_choices(flag);
+    close.retain(|name| strsim::damerau_levenshtein(name, value) == 1);
+    let [choice] = <[String; 1]>::try_from(close).ok()?;
+    (value.len() >= LETTERS_MIN).then_some(choice)
 }
 
 /// The choices of `flag` that the list `values` stands for, in any case and punctuation.

@@ -62,6 +62,13 @@ pub(super) fn in_place(
             words::path(file)
         ))
     });
+    let is_futile_plan = dry_run && planned.is_refused_by_adapter;
+    let finish_steps = |answer: &mut Answer<Migrated>| {
+        answer.next.steps(last_step);
+        if is_futile_plan {
+            answer.next.0 = vec![step_to_import()];
+        }
+    };
     let change =
         conversion.change(planned, node.lease.node(), &original.opened.description, &copied);
     let change = change.map_err(|error| node.failure(error))?;
@@ -81,7 +88,7 @@ pub(super) fn in_place(
         });
         changed.add_rehearsal(rehearsed.inspect_err(|_| forget_copy(answer))?);
         node.report(changed, change.new_log_path(), answer);
-        answer.next.steps(last_step);
+        finish_steps(answer);
         return Ok(());
     }
     // The gate can reuse the opened source, unless `--alone` or `--from` has hidden some of its files.
@@ -89,8 +96,13 @@ pub(super) fn in_place(
         conversion.pass_on(original.opened, &mut node.lease);
     }
     node.carry_out(&change, allowed, answer).inspect_err(|_| forget_copy(answer))?;
-    answer.next.steps(last_step);
+    finish_steps(answer);
     Ok(())
+}
+
+/// The step for a node on whose FastLog the adapter would not start.
+fn step_to_import() -> Step {
+    Step::say(format!("do not convert this node: {IMPORT_INSTEAD}"))
 }
 
 /// The report for a log that needs no conversion.
@@ -125,7 +137,7 @@ fn refuse_warnings(
     let again = Step::both("to convert it nevertheless", session.context(path).without("--strict"));
     // That warning is about the conversion, so `verify` does not show it.
     let first = if planned.is_refused_by_adapter {
-        Step::say(format!("do not convert this node: {IMPORT_INSTEAD}"))
+        step_to_import()
     } else {
         Step::both("to see what to do about them", session.context(path).on_path("verify"))
     };

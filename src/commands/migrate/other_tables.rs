@@ -125,8 +125,8 @@ pub(super) fn hints(
         Vec::new()
     } else if needs_split && let Some(OtherTablesHint::Leftover(file)) = &hint {
         let say = format!(
-            "{} already exists. If it is left from an earlier conversion, move it out of the directory \
-             first, because the application would open that outdated file",
+            "{} already exists. If an application uses it, keep it, and put another path into this \
+             command. If it is left from an earlier conversion, move it out of the directory, and run",
             words::path(file)
         );
         vec![Step::both(say, split_to(quoted_path(file)))]

@@ -47,7 +47,7 @@ pub(super) fn report(
              the server with --raft-duration {level}"
         ));
     }
-    let rollback = rollback_gaps.as_deref().map(Rollback::new);
+    let rollback = rollback_gaps.map(|gaps| Rollback::new(&gaps, job.other_tables_to.is_some()));
     let shown = shown_in_text(session, job, &migration, &usual, rollback.as_ref());
     // The JSON has every note, whatever the text leaves out.
     if let Some(rollback) = &rollback {
@@ -112,7 +112,10 @@ fn shown_in_text(
     }
     if let Some(rollback) = rollback {
         let is_verbose = !session.out.is_brief;
-        plan.notes.push(format!("rollback: {}", rollback.sentence(is_verbose)));
+        let is_short = !is_verbose && !job.request.dry_run;
+        let sentence =
+            if is_short { rollback.short_sentence() } else { rollback.sentence(is_verbose) };
+        plan.notes.push(format!("rollback: {sentence}"));
         if is_verbose {
             plan.notes.extend(rollback.details());
         }

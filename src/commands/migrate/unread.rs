@@ -31,7 +31,9 @@ pub(super) fn add_hints(
             failure.hints =
                 steps("compare the candidate layout with the application's source code");
             if unread.absent_vote.is_some() && unread.guesses.len() == 1 {
-                failure.hints.push(Step::say("if the application keeps its term and vote in another file, add --allow-loss term"));
+                let say = "if the application keeps its term and vote in another file, keep that \
+                           file, and add --allow-loss term to convert only the entries";
+                failure.hints.push(Step::say(say));
             }
         }
         Kind::Refused if request.has_undecodable_entries(opened.into()) => {

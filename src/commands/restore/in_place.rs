@@ -213,6 +213,7 @@ fn without_recorded_verdict(finding: &Finding) -> Finding {
     if !finding.precautions().any(|precaution| *precaution == Precaution::VerifyFirst) {
         return finding.clone();
     }
-    let note = "the backup recorded errors in the application's log, but no wrong checksum";
+    let note = "the Raft log was inconsistent when it was backed up, although its checksums were \
+                right; start the node only if `raftlog verify` accepts it";
     Finding::note(finding.code, note).as_severity(Severity::Info)
 }

@@ -59,7 +59,7 @@ fn steps_to_unpack(context: &Context, verdict: &StoreVerdict) -> Option<Vec<Step
         // `verify` would call these files sound.
         true => vec![Step::both("to extract the files that this backup contains", restore)],
         false => vec![
-            Step::run(restore),
+            Step::both("to examine the log, unpack it into a new directory", restore),
             Step::run(format!("raftlog verify {new}{}", location::redb_flags())),
         ],
     };

@@ -83,7 +83,7 @@ pub(crate) fn member_words(member: Option<&str>, is_by_name_only: bool) -> Strin
 }
 
 /// What raftlog knows of an application's directory that has only a log.
-pub(crate) const NO_STATE_FOUND: &str = "no snapshot or state machine was found there";
+pub(crate) const NO_STATE_FOUND: &str = "no snapshot or state machine was found beside the log";
 
 /// Whether the backup has all files of a directory, although these are only a log and its settings.
 pub(crate) fn is_whole_directory(provenance: &Provenance, manifest: &Manifest) -> bool {
@@ -150,7 +150,7 @@ fn warnings_text(verdict: &Verdict) -> String {
 pub(crate) fn several_logs_text(logs: &[PathBuf]) -> String {
     let [first, _, ..] = logs else { return String::new() };
     format!(
-        "note: the source contains {} Raft logs; the line `log` describes {}\n",
+        "note: the source contains {} Raft logs; this report describes {}\n",
         logs.len(),
         words::path(first)
     )

@@ -6,15 +6,17 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::inspect::GroupView;
-use crate::model::{Findings, GroupId, HardStateView, LogIndex};
+use crate::model::{Durability, Findings, GroupId, HardStateView, LogIndex};
 use crate::ui::report::overview::{NotRead, Unknown, hard_state_with_grant};
-use crate::ui::report::{Paint, words};
+use crate::ui::report::{Paint, durability, words};
 
 pub(crate) struct HardStates {
     pub groups: Vec<GroupView>,
     /// Whether a majority has granted the vote, for each group that records it.
     pub grants: BTreeMap<GroupId, bool>,
     pub not_read: NotRead,
+    /// The level with which a FastLog opens.
+    pub durability: Option<Durability>,
     /// What a quick check of the store has found.
     pub findings: Findings,
     /// Whether no entries follow.
@@ -78,6 +80,7 @@ impl HardStates {
             let state = hard_state_with_grant(group, self.not_read, is_granted);
             text.push_str(&format!("{}  {state}\n", paint.strong(label)));
         }
+        text += &durability::note_line(self.durability);
         paint.folded(&text)
     }
 }

@@ -105,7 +105,7 @@ pub fn losses_text(plan: &Plan, paint: Paint) -> String {
         let count = words::grouped(loss.count);
         let meaning = words::escaped_except_backslashes(&loss.meaning);
         let accepted =
-            if loss.accepted { "accepted".to_owned() } else { paint.warning("not accepted") };
+            if loss.accepted { "accepted".to_owned() } else { paint.warning("needs consent") };
         text.push_str(&format!("  {name:<18}  {count:>9}  {accepted}: {meaning}\n"));
     }
     text

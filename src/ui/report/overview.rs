@@ -220,7 +220,8 @@ fn summary(
     let other = other_contents.collect::<Vec<_>>().join(", ");
     let of_log = space(overview.space.live_bytes, overview.space.free_bytes);
     lines.extend(space_lines(directory, of_log, paint));
-    lines.push(("other", (!other.is_empty()).then(|| format!("data of other programs: {other}"))));
+    lines
+        .push(("other", (!other.is_empty()).then(|| format!("not part of the Raft log: {other}"))));
     let mut text = labelled_lines(paint, lines);
     if overview.groups.len() > 1 {
         text.push('\n');

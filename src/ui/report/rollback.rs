@@ -7,6 +7,7 @@ use crate::migrate::{groups_with_unproven_snapshot, rollback_gaps};
 use crate::node::describe_groups;
 use crate::store::embedded::{RollbackGap, RollbackRoute};
 use crate::store::open::interrupted_import::refuse_change;
+use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::store::{Format, Input, StoreError};
 use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::ui::report::table::labelled;
@@ -23,10 +24,14 @@ pub(crate) struct Rollback {
     /// Whether the rollback works, in one sentence.
     #[serde(skip)]
     summary: String,
+    /// Whether `migrate` alone works until the log is purged, and not afterwards.
+    #[serde(skip)]
+    works_until_purge: bool,
 }
 
 impl Rollback {
-    pub fn new(gaps: &[RollbackGap]) -> Rollback {
+    /// `is_split` says that the state machine has moved to a file of its own.
+    pub fn new(gaps: &[RollbackGap], is_split: bool) -> Rollback {
         let worst = gaps.iter().map(|gap| gap.route).max();
         let route = match worst {
             None | Some(RollbackRoute::Migrate) => "migrate",
@@ -34,7 +39,10 @@ impl Rollback {
             Some(RollbackRoute::Export | RollbackRoute::ImportAndExport) => "export-to",
         };
         let reasons = gaps.iter().map(ToString::to_string).collect();
-        Rollback { route, reasons, summary: summary(worst, gaps).to_owned() }
+        let works_until_purge =
+            matches!(worst, Some(RollbackRoute::Layout | RollbackRoute::Export))
+                && gaps.iter().all(|gap| gap.follows_purge);
+        Rollback { route, reasons, summary: summary(worst, gaps, is_split), works_until_purge }
     }
 
     /// The rollback of a FastLog, or with `with_redb` that of a redb log after its conversion.
@@ -42,7 +50,7 @@ impl Rollback {
         if opened.store.format() == Format::Redb && !with_redb {
             return None;
         }
-        let mut rollback = Rollback::new(&rollback_gaps(fs, opened)?);
+        let mut rollback = Rollback::new(&rollback_gaps(fs, opened)?, is_split(opened));
         let unproven = groups_with_unproven_snapshot(fs, opened).unwrap_or_default();
         if !unproven.is_empty() && rollback.route != "export-to" {
             let groups = describe_groups(&unproven);
@@ -58,7 +66,7 @@ impl Rollback {
         // This obstacle ends with the next start, so it does not change the route.
         if let Err(StoreError::Refused { what, way_out, .. }) = refuse_change(fs, opened) {
             rollback.summary =
-                format!("refused for now: {way_out}. After that, it {}", rollback.summary);
+                format!("refused for now: {way_out}. After that: {}", rollback.summary);
             rollback.reasons.insert(0, format!("a rollback is refused, because {what}; {way_out}"));
         }
         Some(rollback)
@@ -70,6 +78,15 @@ impl Rollback {
             return self.summary.clone();
         }
         format!("{} (`inspect -v` says what to do)", self.summary)
+    }
+
+    /// For the report of a finished conversion. The usual sentence leaves out what follows a purge, so
+    /// that it fits into 80 columns.
+    pub fn short_sentence(&self) -> String {
+        if self.works_until_purge {
+            return format!("{WORKS_UNTIL_PURGE} (see `inspect -v`)");
+        }
+        self.sentence(false)
     }
 
     /// The lines that `-v` adds.
@@ -91,38 +108,52 @@ impl Rollback {
     }
 }
 
+/// Whether a conversion has moved the state machine of this log to a file of its own.
+fn is_split(opened: Input<'_>) -> bool {
+    let groups = opened.store.groups().unwrap_or_default();
+    let mut states = groups.iter().filter_map(|group| opened.store.state(group).ok());
+    states.any(|state| whereabouts(&state) == Some(Whereabouts::SplitOff))
+}
+
+/// The verdict of each rollback that works until a purge.
+const WORKS_UNTIL_PURGE: &str = "works until old entries are deleted";
+const NEEDS_EXPORT: &str = "needs a call of the adapter's `export_to` in the application's code";
+
 /// What the `gaps` mean for the operator. `worst` is the most demanding of their routes.
-fn summary(worst: Option<RollbackRoute>, gaps: &[RollbackGap]) -> &'static str {
+fn summary(worst: Option<RollbackRoute>, gaps: &[RollbackGap], is_split: bool) -> String {
     let works_until_purge = gaps.iter().all(|gap| gap.follows_purge);
     let works_after_vote = gaps.iter().all(|gap| gap.follows_term_without_vote);
     let works_at_times = gaps.iter().all(|gap| gap.follows_purge || gap.follows_term_without_vote);
-    match worst {
+    let sentence = match worst {
+        None if is_split => "works, with `migrate --to redb` and --other-tables-from",
         None => "works, with `migrate --to redb`",
         Some(RollbackRoute::Migrate) => {
             "works, unless the application deletes entries beyond its snapshot"
         }
         Some(RollbackRoute::Layout) if works_until_purge => {
-            "works until the application deletes old entries; after that, raftlog asks where it \
-             records this"
+            return format!(
+                "{WORKS_UNTIL_PURGE}; after that, raftlog asks how the application records the \
+                 last deleted entry"
+            );
         }
         Some(RollbackRoute::Layout) if works_after_vote => {
             "works, unless the node is then in a term in which it has not voted"
         }
         Some(RollbackRoute::Layout) if works_at_times => {
-            "works, unless the application has deleted old entries or the node has not voted in \
-             its current term"
+            "works, unless old entries are deleted first, or the node is then in a term in which it \
+             has not voted"
         }
         Some(RollbackRoute::Layout) => {
-            "needs facts about the application's records that its redb file does not show"
+            "works once you supply key names or encodings from the application's source code"
         }
         Some(RollbackRoute::Export) if works_until_purge => {
-            "works until the application deletes old entries; after that, only if the application \
-             calls `export_to`"
+            return format!("{WORKS_UNTIL_PURGE}; after that, it {NEEDS_EXPORT}");
         }
-        Some(RollbackRoute::Export) => "works only if the application calls `export_to`",
+        Some(RollbackRoute::Export) => NEEDS_EXPORT,
         Some(RollbackRoute::ImportAndExport) => {
-            "works only if the application calls `export_to`, and the adapter needs `import_from` \
-             instead of this conversion"
+            "the adapter cannot open this FastLog, so let the application's code call `import_from` \
+             on the redb log, and `export_to` to return"
         }
-    }
+    };
+    sentence.to_owned()
 }

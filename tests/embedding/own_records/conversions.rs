@@ -78,6 +78,8 @@ fn the_adapter_refuses_an_opaque_snapshot_and_rows_that_are_not_its_own() {
         let conversion = "migrate n --in-place --other-tables-to n/state.redb";
         let refusal = case.says(&format!("{conversion} --strict"), 1, &["hint: do not convert"]);
         assert!(!refusal.contains("raftlog verify"), "{refusal}");
+        let plan = case.says(&format!("{conversion} --dry-run"), 3, &["next: do not convert"]);
+        assert!(!plan.contains("raftlog migrate"), "{plan}");
         let printed = case.says(conversion, 3, &["next: the adapter for raft-rs will not start"]);
         assert!(!printed.contains("start the FastLog build"), "{printed}");
         let error = adapter(&case).open().unwrap_err().to_string();

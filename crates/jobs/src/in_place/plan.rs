@@ -44,6 +44,7 @@ pub struct Planned {
     pub left_in_place: Option<PathBuf>,
     /// Whether the adapter for raft-rs will not start on the new log.
     pub is_refused_by_adapter: bool,
+    is_dry_run: bool,
     /// Whether a placeholder gets the path of the source.
     leaves_placeholder: bool,
     /// Whether the new log gets the path of the source.
@@ -67,9 +68,17 @@ impl Planned {
             return conditions(own, to);
         }
         let name = own.store.file_name().unwrap_or_default().to_string_lossy();
+        let verb = if self.is_dry_run { "will be" } else { "is now" };
+        let state = match &self.destined.state {
+            Some(file) => {
+                let name = file.file_name().unwrap_or_default().to_string_lossy();
+                format!(", with its state machine in {name}")
+            }
+            None => String::new(),
+        };
         vec![format!(
-            "start the FastLog build of your application. {name} is now a placeholder, which must \
-             stay; the redb build will report it as corrupted"
+            "start the FastLog build of your application{state}. {name} {verb} a placeholder, which \
+             must stay; the redb build will report it as corrupted"
         )]
     }
 }
@@ -128,6 +137,7 @@ impl Conversion {
             left_in_place: None,
             is_refused_by_adapter: leaves_redb
                 && migrate::is_refused_by_adapter(fs, source.store.as_ref()),
+            is_dry_run: gate.dry_run,
             leaves_placeholder: leaves_redb && !takes_old_path && fs.list(&own.store).is_err(),
             takes_old_path,
             replaces_file,

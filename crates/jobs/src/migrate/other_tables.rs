@@ -404,5 +404,8 @@ fn list(tables: &[(String, u64)]) -> String {
 }
 
 fn describe(tables: &[(String, u64)], keys: u64) -> String {
+    if keys == 0 {
+        return list(tables);
+    }
     format!("{}, and {} of the state machine", list(tables), count(keys, "key"))
 }

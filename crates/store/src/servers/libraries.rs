@@ -24,9 +24,10 @@ const FOR_RAFT_RS: &[&str] = &[
     "In raft-rs, propose `RemoveNode` for the old id, and then `AddNode` for the new id",
     "Never start an empty node under its old id: it panics at the leader's first heartbeat",
 ];
-const FOR_ANY_LIBRARY: &[&str] =
-    &["Only hashicorp/raft is known to accept an empty node under its old id: with openraft or \
-     raft-rs, the node or its leader can panic"];
+const FOR_ANY_LIBRARY: &[&str] = &[
+    "Never start an empty node under its old id: with openraft or raft-rs, the node or its leader \
+     can panic",
+];
 
 /// Whether a leader is known to send a follower entries that it has acknowledged before, as only
 /// hashicorp/raft does.

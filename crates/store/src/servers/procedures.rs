@@ -42,7 +42,7 @@ pub fn steps_to_rejoin(
             "Until then, leave it in place".to_owned(),
         ],
         None => vec![
-            "If this is the sole voter, restore a backup".to_owned(),
+            "If this is the sole voter, restore a backup from before the fault".to_owned(),
             format!("If there are other voters, wait until they have a leader, then {rejoin}"),
         ],
     };

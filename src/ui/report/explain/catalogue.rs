@@ -134,7 +134,7 @@ pub(super) const CONCEPTS: &[Concept] = &[
     Concept {
         name: "layout-syntax",
         title: "The syntax of a layout file",
-        aliases: "syntax, field, role, steps, key pattern",
+        aliases: "syntax, field, layout field, role, steps, key pattern, varint, u64le, u64be",
         parts: &[
             Text(REDB, "Syntax"),
             Section(REDB, "The section `[log]`"),
@@ -149,7 +149,7 @@ pub(super) const CONCEPTS: &[Concept] = &[
     Concept {
         name: "redb",
         title: "redb",
-        aliases: "table, row, page, transaction, system table, redb.md, docs/redb.md",
+        aliases: "table, row, page, file format, transaction, system table, redb.md, docs/redb.md",
         parts: &[Text(TERMS, "redb"), Section(REDB, "How a log is read"), Section(REDB, "Limits")],
         related: "layout schema rollback redb-flags",
     },
@@ -345,7 +345,7 @@ pub(super) const CONCEPTS: &[Concept] = &[
     Concept {
         name: "group",
         title: "group",
-        aliases: "Raft group, region, shard",
+        aliases: "Raft group, unnamed group, region, shard",
         parts: &[Glossary("group"), Text(TERMS, "group")],
         related: "",
     },

@@ -95,18 +95,17 @@ impl GroupLayout {
                 format!("{} ({} -> {})", names.pattern(), key.redb_type().0, value.redb_type())
             })
             .collect();
-        let what = format!(
-            "raftlog cannot determine where the application stores these records: {}",
-            roles.join(", ")
-        );
         let meanings: Vec<&str> = guessed.iter().map(|record| meaning(*record)).collect();
+        let what = format!(
+            "raftlog cannot determine under which key the application stores {}",
+            meanings.join(" and ")
+        );
         let wanted: Vec<String> =
             roles.iter().map(|role| format!("--redb-key {role}=KEY")).collect();
         let mut advice = format!(
-            "look up the key of {} in the application's source, and add {}{}. Or pass the layout \
-             of a node that has stored them in redb to --redb-layout. Only if the application's \
-             source has the tables {} and these keys, add {}",
-            meanings.join(" and of "),
+            "look up KEY in the application's source, and add {}{}. There are three other ways. \
+             (1) Pass the layout of a node whose redb log has every record to --redb-layout. (2) If \
+             the source has the tables {} and exactly the following names, add {}",
             wanted.join(" "),
             self.option_advice(),
             tables.join(", "),
@@ -116,9 +115,10 @@ impl GroupLayout {
             advice += "; for an application on redb 2, also --redb-format 2";
         }
         if self.is_protobuf() {
-            advice += ". raftlog writes them in protobuf, and no other record of a compaction, such as a first index";
+            advice += "; raftlog then writes protobuf, and does not update other records of a \
+                       compaction, such as a first index";
         }
-        advice += &format!(". Otherwise, {USE_EXPORT_TO}");
+        advice += &format!(". (3) As a last resort, {USE_EXPORT_TO}");
         let name = self.schema.name();
         let project = (self.schema.known && !self.is_of_one_project()).then(|| {
             format!("if the application is {name}, add --to-redb-schema {name}. If not, ")

@@ -13,7 +13,7 @@ pub const USE_IMPORT_FROM: &str =
 
 /// What to do if raftlog cannot write the application's records or rows.
 pub(crate) const USE_EXPORT_TO: &str =
-    "let the application write its own store, with `export_to` (adapters only)";
+    "call the adapter's `export_to` in the application's code, which then writes its own store";
 
 /// The records of raft-rs that have no field in FastLog.
 pub(crate) const STORED_WHOLE: [Record; 2] = [Record::Members, Record::Snapshot];

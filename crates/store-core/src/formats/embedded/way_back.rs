@@ -82,7 +82,10 @@ struct Refusals {
 
 impl Refusals {
     fn refused(&self, what: &str, way_out: &str) -> StoreError {
-        let what = format!("{}: {what}", describe_group(&self.group));
+        let what = match self.group {
+            GroupId::Unnamed => what.to_owned(),
+            _ => format!("{}: {what}", describe_group(&self.group)),
+        };
         StoreError::Refused { path: self.dir.clone(), what, way_out: way_out.to_owned() }
     }
 

@@ -43,7 +43,7 @@ impl WayBack<'_> {
                     let known = schemas::KNOWN.iter().filter(|it| it.codec == layout.codec());
                     ways.extend(known.map(|schema| {
                         format!(
-                            "--to-redb-schema {0} only if the application is {0}",
+                            "--to-redb-schema {0} if your application is the project {0}",
                             schema.name()
                         )
                     }));
@@ -52,11 +52,11 @@ impl WayBack<'_> {
                     );
                 }
             }
-            let what = "it does not record the application's redb tables";
+            let what = "the FastLog does not record the application's redb tables";
             let mut way_out =
                 format!("specify the tables that the application reads: {}", ways.join(", or "));
             if GroupLayout::of(&state).is_some() {
-                way_out.insert_str(0, "if the application has used `import_from`, roll back with `export_to`. Otherwise ");
+                way_out.insert_str(0, "if the application has used `import_from`, roll back by calling `export_to` in its code. Otherwise ");
             }
             return Err(self.refusals(group).refused(what, &way_out));
         }
