@@ -465,7 +465,9 @@ impl InPlace<'_> {
         if worst.is_some() {
             answer.text += &findings::text(&report.findings, session.out);
         }
-        if status != Verdict::Ok {
+        if report.findings.errors() > 0 && self.origin.command == "migrate" {
+            answer.next.0.insert(0, Step::both("before any start, see the remedies", again));
+        } else if status != Verdict::Ok {
             answer.next.push(again);
         }
         answer.exit = answer.exit.more_serious(exit_for_severity(worst, false));

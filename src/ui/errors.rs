@@ -286,7 +286,10 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
                 Choice::Table => failure.hints(with_each_table(&path, context)),
                 Choice::Files(pattern) => {
                     let flag = format!("--redb-file-pattern {}", quoted(OsStr::new(&pattern)));
-                    failure.command(context.rerun_with(&flag))
+                    let as_groups = "if each file is a group of one node";
+                    failure
+                        .hints([Step::both(as_groups, context.rerun_with(&flag))])
+                        .hint("otherwise specify the path of the log that you want")
                 }
                 Choice::Path => {
                     let commands = match advice.as_ref().map(|advice| &advice.remedy) {
@@ -475,7 +478,7 @@ fn ways_to_find_log(path: &Path, context: &Context) -> Vec<Step> {
             vec![Step::both(say, context.without_tables("--redb-layout raft.layout"))]
         }
         Some(SignOfNoGroup::NoEntries) => {
-            let of_state = "if this file has only the state machine, specify the node's directory";
+            let of_state = "if this file has only the state machine, the log is in another file, or is missing";
             let mut steps = vec![Step::say(of_state)];
             steps.extend(with_each_table(path, context));
             steps.push(Step::say(say));

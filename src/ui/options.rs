@@ -211,7 +211,7 @@ impl<'o> Options<'o> {
             let has_holes = self.assessment.repaired().is_some_and(|it| it.repair.holes_total > 0);
             let is_offered = self.assessment.options.iter().any(|it| it.kind == Kind::Rebuild);
             let offer = "If you have a backup or another node's files, give them to `raftlog repair` with \
-                --base, which takes the missing entries from them";
+                --base, which takes the missing entries from them. The remaining steps do without such files";
             return Vec::from_iter(
                 (has_holes && !is_offered && self.has_remarks).then(|| Step::say(offer)),
             );

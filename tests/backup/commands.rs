@@ -214,10 +214,7 @@ fn an_archive_whose_store_was_not_verified_is_not_called_sound() {
         let first = out.lines().next().unwrap();
         assert!(first.contains("the archive is complete, but its store was not checked"), "{out}");
         assert!(out.contains("(R121)") && first.starts_with("WARNING"), "{out}");
-        assert!(
-            err.contains("next: raftlog restore q.tgz restored\n      raftlog verify"),
-            "{err}"
-        );
+        assert!(err.contains("raftlog restore q.tgz restored\n      raftlog verify"), "{err}");
     }
     let (_, out, _) = raftlog_in(dir.path(), &["verify", "q.tgz", "--json"]);
     let json: serde_json::Value = serde_json::from_str(&out).unwrap();

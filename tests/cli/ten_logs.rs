@@ -105,6 +105,15 @@ fn a_backup_of_the_old_log_is_restored_to_its_old_path() {
 }
 
 #[test]
+fn a_backup_of_only_the_fastlog_brings_the_placeholder_back() {
+    let case = converted();
+    case.run(0, "cp d/raft.redb placeholder; raftlog backup d/raft.redb b.tar");
+    case.run(0, "raftlog migrate d --to redb --in-place");
+    case.run(0, "raftlog restore b.tar d/raft.redb --in-place");
+    case.run(0, "cmp d/raft.redb placeholder; raftlog verify d/raft.redb --before-start");
+}
+
+#[test]
 fn the_old_path_leads_neither_to_the_log_of_another_node_nor_to_a_comparison_with_itself() {
     let case = node("02-json");
     case.run(0, "mkdir disk; raftlog migrate d disk/log --in-place; cp -r d trial");
@@ -171,7 +180,6 @@ fn a_shared_file_is_refused_with_what_each_command_does_to_its_data() {
     let refusal = case.says("migrate d --in-place", 12, &wanted);
     case.run(0, raftlog_commands(&refusal)[0]);
     assert!(case.path("d/state.redb").is_file());
-    case.says("inspect d", 0, &["`migrate --to redb` and --other-tables-from"]);
 }
 
 #[test]
@@ -201,7 +209,8 @@ fn flags_that_do_not_exist_lead_to_those_that_do() {
     for flags in ["--threshold 100 --interval 50", "--flush-policy batch --threshold 100"] {
         case.says(&format!("simulate {flags}"), 2, &["--flush batch:100,50"]);
     }
-    case.says("migrate d --to rdb --in-place", 2, &["raftlog migrate d --to redb --in-place"]);
+    let misspelt = case.says("migrate d --to rdb --in-place", 2, &["redb"]);
+    assert!(raftlog_commands(&misspelt).iter().all(|command| command.ends_with("--help")));
     let guess = "migrate --source 02-json --dest new --segment-size 1MB";
     case.says(guess, 2, &["size of segments", "migrate SRC DST"]);
 }

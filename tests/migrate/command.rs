@@ -91,7 +91,7 @@ fn commands_suggested_after_a_refused_dry_run_keep_the_dry_run_flag() {
     let arguments = ["migrate", text(&source), text(&target), "--to", "fastlog", "--dry-run"];
     let (code, _, stderr) = result_of(&raftlog(arguments));
     assert_eq!(code, 1, "{stderr}");
-    let command = stderr.lines().find(|line| line.starts_with("hint: raftlog migrate"));
+    let command = stderr.lines().find(|line| line.trim_start().starts_with("raftlog migrate"));
     assert!(command.is_some_and(|command| command.contains(" --dry-run")), "{stderr}");
     let held = dir.path().join("held");
     std::fs::copy(redb("redb-twins", "twin-dkron-single"), &held).expect("copied");

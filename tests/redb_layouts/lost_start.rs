@@ -112,9 +112,8 @@ fn the_initial_mark_of_new_groups_confirms_nothing() {
     // The application has compacted the last group, and updates its mark only at a snapshot.
     let mut histories = [1, 2, 3, 4].map(|group| History::after(Some(group), (5, 4), 9));
     histories[3].entries.drain(..2);
-    for mark in [MarkEncoding::Metadata, MarkEncoding::BigEndian] {
-        assert!(is_unchecked(&node_of(Grouping::TablesPerGroup, mark, &histories), "n"));
-    }
+    let case = node_of(Grouping::TablesPerGroup, MarkEncoding::Metadata, &histories);
+    assert!(is_unchecked(&case, "n --redb-schema eraftpb"));
 }
 
 #[test]

@@ -63,6 +63,38 @@ fn a_counter_is_not_the_vote_of_a_group_that_has_not_voted() {
     assert!(layout.contains("key = \"voted_for\"\nvote = "), "{layout}");
 }
 
+/// A group whose entries are in protobuf, and whose records are in big-endian order.
+fn big_endian_group(numbers: &[(&'static str, u64)]) -> (Rows, TextRows) {
+    let row = |index: u8| (index.into(), vec![0x08, 3 + index / 20, 0x1a, 3, b's', b'e', b't']);
+    let all = [("current_term", 6), ("voted_for", 3)].iter().chain(numbers);
+    let records = all.map(|(key, number)| (*key, number.to_be_bytes().to_vec()));
+    ((1..=40).map(row).collect(), records.collect())
+}
+
+#[test]
+fn a_zero_does_not_decide_the_byte_order() {
+    for later in [0, 38] {
+        let case = empty_node();
+        let (young_log, young) = big_endian_group(&[("commit_index", 0)]);
+        let (other_log, other) = big_endian_group(&[("commit_index", later)]);
+        let logs = [("log_1", young_log), ("log_2", other_log)];
+        write_redb(&case.path("n/raft.redb"), &logs, &[("meta_1", young), ("meta_2", other)]);
+        case.out("verify n");
+        assert!(case.out("inspect n --layout").contains("commit = \"u64be\""), "{later}");
+    }
+}
+
+#[test]
+fn a_message_with_term_and_vote_gets_no_commit_index() {
+    let case = empty_node();
+    let (mut entries, _) = big_endian_group(&[]);
+    entries.truncate(4);
+    let state = vec![("hard_state", vec![0x08, 3, 0x10, 2])];
+    write_redb(&case.path("n/raft.redb"), &[("raft_log", entries)], &[("raft_state", state)]);
+    let layout = case.out("inspect n --layout");
+    assert!(layout.contains("protobuf 2") && !layout.contains("protobuf 3"), "{layout}");
+}
+
 #[test]
 fn the_number_4_is_not_the_length_of_four_zeros() {
     let case = node(rows(5..=300), &[("last_purged_index", 4), ("last_purged_term", 3)]);
@@ -103,6 +135,20 @@ fn the_rollback_of_a_log_without_a_purge_mark_depends_on_its_snapshot() {
     let case = node(rows(91..=120), &numbers);
     case.says("migrate n --in-place", 0, &["unless the application deletes entries beyond"]);
     case.says("inspect n -v", 0, &["last_included_index", "updating that record"]);
+}
+
+#[test]
+fn the_rollback_of_a_split_names_its_flag() {
+    let case = empty_node();
+    let numbers =
+        [("current_term", 6), ("voted_for", 3), ("commit_index", 118), ("purged_index", 90)];
+    let tables = [("state", records(&numbers)), ("orders", vec![("first", b"open".to_vec())])];
+    write_redb(&case.path("n/raft.redb"), &[("raft_log", rows(91..=120))], &tables);
+    let line = "works, with `migrate --to redb` and --other-tables-from";
+    let split = "migrate n --in-place --other-tables-to n/state.redb";
+    case.says(split, 0, &[line, "with its state machine in state.redb"]);
+    case.says("inspect n", 0, &[line]);
+    case.out("migrate n --to redb --in-place --other-tables-from n/state.redb");
 }
 
 #[test]

@@ -243,7 +243,10 @@ fn a_first_vote_under_a_new_key_makes_the_copy_of_a_shared_file_outdated() {
         write_old(&case, |transaction| {
             transaction.open_table(META).unwrap().remove("voted_for").unwrap().unwrap();
         });
-        add_order(&case, "first");
+        // A table with a few rows might have the vote, and the conversion would ask.
+        for order in 0..20 {
+            add_order(&case, &format!("order {order}"));
+        }
         case.out(&format!("{TRIAL} --allow-loss other-tables"));
         case
     };
@@ -328,7 +331,8 @@ fn forget_checksums(case: &Case) {
 
 #[test]
 fn a_binary_vote_of_openraft_is_compared_without_its_checksum() {
-    for later in [[4, 1, 1], [3, 2, 1]] {
+    // The term 300 takes two bytes in postcard.
+    for later in [vec![4, 1, 1], vec![3, 2, 1], vec![0xac, 2, 1, 1]] {
         let case = shared_trial(openraft_postcard(20), "vote", vec![3, 1, 1]);
         forget_checksums(&case);
         drop(start(&case, None).unwrap());
@@ -407,18 +411,33 @@ fn the_fastlog_build_may_count_its_starts_in_the_old_file() {
 }
 
 #[test]
+fn a_trial_start_hides_no_vote_under_an_unknown_key() {
+    let case = node();
+    write_old(&case, |transaction| {
+        transaction.open_table(META).unwrap().remove("voted_for").unwrap().unwrap();
+    });
+    case.out(TRIAL);
+    drop(start(&case, None).unwrap());
+    set_old(&case, "chosen", 2);
+    assert_refused(&case);
+}
+
+#[test]
 fn a_purged_log_whose_entries_were_cleaned_up_has_not_diverged() {
     let case = node();
     purge_old(&case, 41);
     set_old(&case, "last_purged_index", 40);
-    write_old(&case, |transaction| {
-        transaction.open_table(META).unwrap().remove("commit_index").unwrap();
-    });
+    set_old(&case, "last_purged_term", 2);
+    set_old(&case, "commit_index", 100);
     case.out(TRIAL);
     run_new(&case, 101..=110, 5);
     purge_old(&case, 101);
     case.out("verify d/raft.redb.fastlog --before-start");
     drop(start(&case, None).unwrap());
+
+    // A snapshot may also leave the purge mark as it was.
+    set_old(&case, "commit_index", 250);
+    case.run(1, "raftlog verify d/raft.redb.fastlog --before-start");
 }
 
 #[test]
@@ -446,6 +465,19 @@ fn two_votes_in_one_term_are_a_divergence() {
     set_old(&case, "current_term", 6);
     case.out("verify d --before-start");
     set_old(&case, "voted_for", 2);
+    assert_diverged(&case);
+}
+
+#[test]
+fn two_votes_without_an_entry_are_a_divergence() {
+    let case = node();
+    case.out(TRIAL);
+    let (log, group) = start(&case, None).unwrap();
+    own_store::vote(&log, group, Term(6), Some(Candidate::Id(2))).unwrap();
+    drop(log);
+    // The row of the candidate stays as it was converted.
+    set_old(&case, "current_term", 6);
+    assert_refused(&case);
     assert_diverged(&case);
 }
 

@@ -270,8 +270,7 @@ impl<'c> Guess<'c> {
                 Some(format!("{value}s"))
             }
             Some(value) if has_fixed_values(flag) => {
-                let choice = choice_of(flag, value).or_else(|| misspelt_choice(flag, value));
-                let Some(choice) = choice else {
+                let Some(choice) = choice_of(flag, value) else {
                     return self.add_value(&typed, value);
                 };
                 Some(choice)
@@ -318,8 +317,8 @@ impl<'c> Guess<'c> {
         }
     }
 
-    /// Whether the `value` of one of the [`PREPOSITIONS`] is a path. A word that begins like a format
-    /// is more likely a misspelt one.
+    /// Whether the `value` of one of the [`PREPOSITIONS`] is a path. A word that begins like a format,
+    /// or differs from one by a letter, is more likely a misspelt one.
     fn is_path_after(&self, preposition: &str, value: &str) -> bool {
         let name = self.command.get_name();
         let has_target = Grammar::of(name).is_some_and(|grammar| grammar.target != Target::None);
@@ -327,8 +326,10 @@ impl<'c> Guess<'c> {
             return has_target && Path::new(value).exists();
         }
         let lower_case = value.to_lowercase();
-        let is_like_format =
-            Format::ALL.iter().any(|format| format.as_str().get(..3) == lower_case.get(..3));
+        let is_like_format = Format::ALL.iter().map(|format| format.as_str()).any(|format| {
+            format.get(..3) == lower_case.get(..3)
+                || strsim::damerau_levenshtein(format, &lower_case) == 1
+        });
         let is_word = value.starts_with(char::is_alphabetic) && !is_like_format;
         // What follows `rewind --to` is an index or a time.
         has_target && name != "rewind" && (value.contains(['/', '.']) || is_word)
@@ -433,16 +434,6 @@ impl<'c> Guess<'c> {
         self.flags.extend(["--to".to_owned(), format.clone()]);
         Some(format)
     }
-}
-
-/// The only choice of `flag` that differs from `value` by one letter.
-fn misspelt_choice(flag: &Arg, value: &str) -> Option<String> {
-    /// One letter turns a shorter word, such as a durability level, into any other.
-    const LETTERS_MIN: usize = 3;
-    let mut close = shown_choices(flag);
-    close.retain(|name| strsim::damerau_levenshtein(name, value) == 1);
-    let [choice] = <[String; 1]>::try_from(close).ok()?;
-    (value.len() >= LETTERS_MIN).then_some(choice)
 }
 
 /// The choices of `flag` that the list `values` stands for, in any case and punctuation.

@@ -300,8 +300,8 @@ fn members(group: &GroupView, not_read: NotRead) -> Option<String> {
     let Some(membership) = &group.membership else {
         let text = match group.by_kind.keys().any(|kind| kind.starts_with("conf-change")) {
             true => {
-                "unknown: the log has only membership changes, and raftlog cannot read all \
-                 of them"
+                "unknown: the log records the members only as changes, and raftlog cannot read \
+                 all of these"
             }
             false if group.by_kind.contains_key(EntryKind::Configuration.as_str()) => "not read",
             false if not_read.records || not_read.other_tables || not_read.application_types => {

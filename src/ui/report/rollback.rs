@@ -24,7 +24,7 @@ pub(crate) struct Rollback {
     /// Whether the rollback works, in one sentence.
     #[serde(skip)]
     summary: String,
-    /// Whether `migrate` alone works until the log is purged, and not afterwards.
+    /// Whether `migrate` alone works until the log is purged, and then needs a layout or a key.
     #[serde(skip)]
     works_until_purge: bool,
 }
@@ -40,8 +40,7 @@ impl Rollback {
         };
         let reasons = gaps.iter().map(ToString::to_string).collect();
         let works_until_purge =
-            matches!(worst, Some(RollbackRoute::Layout | RollbackRoute::Export))
-                && gaps.iter().all(|gap| gap.follows_purge);
+            worst == Some(RollbackRoute::Layout) && gaps.iter().all(|gap| gap.follows_purge);
         Rollback { route, reasons, summary: summary(worst, gaps, is_split), works_until_purge }
     }
 
@@ -151,8 +150,8 @@ fn summary(worst: Option<RollbackRoute>, gaps: &[RollbackGap], is_split: bool) -
         }
         Some(RollbackRoute::Export) => NEEDS_EXPORT,
         Some(RollbackRoute::ImportAndExport) => {
-            "the adapter cannot open this FastLog, so let the application's code call `import_from` \
-             on the redb log, and `export_to` to return"
+            "the adapter will not even start on this FastLog, so keep the redb log, import it with \
+             `import_from` in the application's code, and roll back with `export_to`"
         }
     };
     sentence.to_owned()

@@ -54,6 +54,8 @@ struct OldLog {
     is_emptied: bool,
     /// Whether it has a term, a vote or a snapshot that the FastLog lacks.
     has_later_record: bool,
+    /// Whether its layout has the vote, and no record with a role has changed since the conversion.
+    has_records_as_converted: bool,
     /// Whether tables that are no part of the log have rows.
     has_other_rows: bool,
 }
@@ -121,8 +123,9 @@ impl Converted<'_> {
         };
         // The state machine may have written its first rows since the conversion.
         let is_shared = old_log.has_other_rows && self.noted("other_tables") != Some("split-off");
-        // Once the FastLog build has run, it may have written other records of the old file itself.
-        let is_changed_by_old_build = is_unused && !is_shared && !self.is_known_to_have_run();
+        // The FastLog build may have written a record that is no part of the log, such as a counter.
+        let is_own_change = old_log.has_records_as_converted && self.is_known_to_have_run();
+        let is_changed_by_old_build = is_unused && !is_shared && !is_own_change;
         Ok(is_changed_by_old_build || self.lacks_entry(*index, row)?)
     }
 
@@ -193,6 +196,7 @@ impl Converted<'_> {
         let mut old_log = OldLog {
             has_other_rows: file.tables_with_rows().any(|name| !own_tables.contains(name)),
             has_later_record: self.has_later_record(&file)?,
+            has_records_as_converted: self.has_records_as_converted(&file)?,
             ..OldLog::default()
         };
         for place in &places {

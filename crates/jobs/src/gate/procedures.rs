@@ -17,8 +17,8 @@ pub(super) const STATE_MUST_GO_BACK: &str = "If the application keeps its state 
     just before the reverted change";
 
 /// A rejoin gives up all groups of a node, and each group may live on other nodes.
-pub const COMPARE_GROUPS: &str = "A rejoin empties this node, which may have the only copy of one of its \
-    groups, or the newest. Run `raftlog compare` with all nodes first";
+pub const COMPARE_GROUPS: &str = "If this node is to rejoin: it may have the only copy of one of its groups, \
+    or the newest, so run `raftlog compare` with all nodes before you empty it";
 
 /// The same, if nothing shows how many groups the node has.
 pub const COMPARE_UNKNOWN_GROUPS: &str = "If the application has several Raft groups, this node may have the only \

@@ -142,8 +142,8 @@ pub fn notes_on_old_leader(
             continue;
         }
         let found = format!(
-            "if this node is {leader}, it may resume as the leader of term {} without an election. Do \
-             not start it while another node has later entries, or the replicas diverge",
+            "if this node is {leader}, it may resume as the leader of term {} without an election, and \
+             the replicas then diverge if another node has later entries",
             leader.term
         );
         notes.push(

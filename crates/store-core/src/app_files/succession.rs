@@ -108,8 +108,9 @@ impl Succession {
                 old_has_writes = true;
                 continue;
             }
-            old_has_writes |= has_written_since(old, copy);
-            fastlog_has_writes |= is_needed_beside(copy, old);
+            let has_two_votes = has_voted_twice(old.state, copy.state);
+            old_has_writes |= has_two_votes || has_written_since(old, copy);
+            fastlog_has_writes |= has_two_votes || is_needed_beside(copy, old);
         }
         Some(match (old_has_writes, fastlog_has_writes) {
             (false, _) => Succession::FastLogIsCurrent,
@@ -193,6 +194,12 @@ fn has_written_since(old: Side<'_>, copy: Side<'_>) -> bool {
     if has_later_vote(old.state, copy.state) {
         return true;
     }
+    // A snapshot may show only in the commit index.
+    if old.state.hard.commit > last_index(copy.state).max(copy.state.hard.commit)
+        && copy.state.bounds.is_some()
+    {
+        return true;
+    }
     match has_moved_on(old.state, copy.state) {
         Some(false) => false,
         Some(true) if is_cleaned_up(old.state, copy.state) => has_other_vote(old.state, copy.state),
@@ -202,10 +209,11 @@ fn has_written_since(old: Side<'_>, copy: Side<'_>) -> bool {
 }
 
 /// Whether the FastLog build may have deleted the entries of the `old` log, after it appended to its `copy`.
-/// A snapshot in the old log would have moved its purge mark beyond the converted entries.
+/// A snapshot in the old log would have moved its purge mark or its commit index beyond the converted entries.
 fn is_cleaned_up(old: &LogState, copy: &LogState) -> bool {
     let source_end = RedbNote::read(&copy.note).source_end.map(LogIndex);
-    old.bounds.is_none() && last_index(old) < source_end && !is_unused(copy)
+    let has_no_later_index = last_index(old) < source_end && old.hard.commit <= source_end;
+    old.bounds.is_none() && has_no_later_index && !is_unused(copy)
 }
 
 /// Whether the FastLog `copy` has an entry or a vote that the `old` log lacks, and has not superseded.
@@ -234,6 +242,13 @@ fn is_needed_beside(copy: Side<'_>, old: Side<'_>) -> bool {
 pub fn has_later_vote(state: &LogState, copy: &LogState) -> bool {
     let has_copy_voted = current_candidate(&copy.hard).is_some();
     has_later_term(state, copy) || (!has_copy_voted && has_other_vote(state, copy))
+}
+
+/// Whether both logs have entered the same term since the conversion, and have voted for different nodes.
+fn has_voted_twice(old: &LogState, copy: &LogState) -> bool {
+    let left_term = RedbNote::read(&copy.note).left_terms.map(|(_, current)| Term(current));
+    let is_new_term = left_term.is_some() && old.hard.term > left_term;
+    is_new_term && has_other_vote(old, copy) && current_candidate(&copy.hard).is_some()
 }
 
 fn has_other_vote(state: &LogState, other: &LogState) -> bool {

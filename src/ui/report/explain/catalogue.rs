@@ -163,7 +163,7 @@ pub(super) const CONCEPTS: &[Concept] = &[
     Concept {
         name: "schema",
         title: "schema",
-        aliases: "codec, encoding, named encoding, redb-schema, redb-codec, postcard, bincode",
+        aliases: "codec, encoding, named encoding, redb-schema, redb-codec, postcard, bincode, openraft-postcard, openraft-bincode2, zlayer, rivven, arrow",
         parts: &[Text(REDB, "Named encodings"), Section(REDB, "postcard or bincode 2")],
         related: "redb-flags layout",
     },
@@ -402,7 +402,7 @@ pub(super) const CONCEPTS: &[Concept] = &[
     Concept {
         name: "verdict",
         title: "verdict",
-        aliases: "damaged, damage, unusable, intact",
+        aliases: "damaged, damage, unusable, intact, not verified, full check",
         parts: &[Text(OUTPUT, "Verdicts")],
         related: "finding",
     },

@@ -9,7 +9,7 @@ use super::numbers::{has_no_value, is_two_numbers_and_flag, read_field};
 use super::redb_file::RedbFile;
 use super::{Converted, json};
 use raftlog_model::bytes::crc32;
-use raftlog_model::{Candidate, Term};
+use raftlog_model::{Candidate, Term, Vote};
 
 /// The fields of raft-rs's HardState, as a layout describes them.
 const HARD_STATE: &str =
@@ -56,6 +56,11 @@ impl Record<'_> {
         read_field(self.field(role)?, self.own_row?)
     }
 
+    /// Whether the layout gives it more than a table and a key.
+    fn has_role(&self) -> bool {
+        json::items(&self.fields).len() > 2
+    }
+
     /// Whether the state machine writes this record too.
     fn is_of_state_machine(&self) -> bool {
         self.field("applied").or(self.field("snapshot")).is_some()
@@ -83,10 +88,43 @@ impl Converted<'_> {
             let has_voted_here = own_term > self.noted_number("left_terms.1").unwrap_or(0);
             return Ok(old_term > own_term && (has_voted_here || !self.has_appended()));
         }
+        if old_term > self.noted_number("left_terms.1") && self.has_voted_twice(&records) {
+            return Ok(true);
+        }
         if self.has_appended() {
             return Ok(false);
         }
         Ok(changed.any(|record| self.has_other_vote(record)) || self.has_first_vote(file)?)
+    }
+
+    /// Whether the HardState and the `records` have different candidates for the current term of both logs.
+    fn has_voted_twice(&self, records: &[Record<'_>]) -> bool {
+        let hard = &self.state.hard;
+        let Some(Vote { term, candidate: Some(Candidate::Id(own)) }) = &hard.vote else {
+            return false;
+        };
+        // A vote with a term of its own may be left from an earlier term.
+        if *term != hard.term || records.iter().any(|record| record.field("vote_term").is_some()) {
+            return false;
+        }
+        let has_term = |record: &Record<'_>| record.old("current_term").map(Term) == hard.term;
+        let has_other_candidate = |record: &Record<'_>| {
+            let has_voted =
+                record.field("vote").is_some_and(|field| !has_no_value(field, &record.old_row));
+            has_voted && record.old("vote").is_some_and(|id| id != *own)
+        };
+        records.iter().any(has_term) && records.iter().any(has_other_candidate)
+    }
+
+    /// Whether the layout has the vote, and each record with a role has the bytes that were converted.
+    pub(super) fn has_records_as_converted(&self, file: &RedbFile<'_>) -> io::Result<bool> {
+        let listed = self.noted_list("described.layout.record");
+        if !listed.iter().any(|record| json::find(record, "vote").is_some()) {
+            return Ok(false);
+        }
+        let records = self.records_in(file)?;
+        let mut with_role = records.iter().filter(|record| record.has_role());
+        Ok(with_role.all(|record| self.was_converted(&record.old_row) == Some(true)))
     }
 
     /// Whether a candidate has appeared beside the term, in a log that had none at the conversion.

@@ -9,7 +9,7 @@ use crate::backup::file_list::is_database;
 use crate::backup::in_place::Unpacked;
 use crate::backup::in_place::place::Place;
 use crate::backup::links::target_inside;
-use crate::change::{Node, OriginalFiles};
+use crate::change::{Node, OriginalFiles, replace_with_placeholder};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
@@ -84,7 +84,10 @@ impl Actions {
             is_apart && fs.symlink_metadata(path).is_ok()
         });
         for path in outside {
-            if place.files.is_raft_state(&path) {
+            if place.is_old_log_of_backup(&path) {
+                walk.actions.replaces_state = true;
+                walk.actions.list.push(replace_with_placeholder(fs, &path, &place.log));
+            } else if place.files.is_raft_state(&path) {
                 walk.set_aside(path);
             } else if place.root == place.log {
                 walk.actions.unmatched.push(path);

@@ -9,6 +9,7 @@ use crate::node::logs::{NodeLogs, ReadLog};
 use crate::store::node_files::{
     LOG_DIR, LOG_FILE, NodeFiles, OwnFiles, Role, is_application_file, log_folder,
 };
+use crate::store::open::app_files::usual_fastlog;
 use crate::store::redb::holds_log;
 use crate::store::servers::usual_format_at;
 use crate::store::target::placeholder::Placeholder;
@@ -67,8 +68,10 @@ impl Place {
         let names_fastlog =
             found.is_some_and(|found| found.format == Format::FastLog && is_other_store(found));
         if names_fastlog && unpacked.fs.list(unpacked.path).is_err() {
-            let what = "it is a FastLog, which cannot hold the file of another log";
-            return Err(Error::Misfit(what.to_owned()));
+            return Err(Error::Misfit(format!(
+                "it is a FastLog, which cannot hold the file of another log; restore to {} instead",
+                parent_of(&top).display()
+            )));
         }
         let own = own.filter(|it| !is_other_store(&it.opened.description));
         // The only redb file that is left may be the state machine.
@@ -241,6 +244,14 @@ impl Place {
     /// of a backup are written behind no other link.
     pub fn is_followed(&self, path: &Path) -> bool {
         self.files.follows_link(path) || self.log_files.iter().any(|file| file == path)
+    }
+
+    /// Whether `path` is the node's log, and the backup has the FastLog into which it was converted.
+    pub fn is_old_log_of_backup(&self, path: &Path) -> bool {
+        self.format == Format::FastLog
+            && self.log == usual_fastlog(path)
+            && self.log_files == [path]
+            && !self.has_server
     }
 
     /// Whether `path` is or lies in something that the application keeps in the directory of its log.

@@ -104,8 +104,8 @@ impl GroupLayout {
             roles.iter().map(|role| format!("--redb-key {role}=KEY")).collect();
         let mut advice = format!(
             "look up KEY in the application's source, and add {}{}. There are three other ways. \
-             (1) Pass the layout of a node whose redb log has every record to --redb-layout. (2) If \
-             the source has the tables {} and exactly the following names, add {}",
+             (1) Pass the layout of a node whose redb log has every record to --redb-layout. (2) Only \
+             if the source has the tables {}, and the keys in these flags, add {}",
             wanted.join(" "),
             self.option_advice(),
             tables.join(", "),

@@ -167,6 +167,11 @@ impl<'t> Small<'t> {
         self.value.iter().all(|byte| *byte == 0) || matches!(&*self.value, b"null" | [0xc0 | 0xf6])
     }
 
+    /// Whether the application has encoded the number 0 in eight bytes, which show no byte order.
+    pub fn is_long_zero(&self) -> bool {
+        self.is_encoded_by_program() && self.value == [0; 8]
+    }
+
     /// Whether a name says that the row holds a term or a vote: its own, or that of a field in it.
     pub fn is_named_for_vote(&self) -> bool {
         let has_own_name = self.topic.is_some_and(Topic::is_term_or_vote);

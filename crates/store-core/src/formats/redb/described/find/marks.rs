@@ -26,6 +26,8 @@ pub struct Log<'l> {
     pub context: Context,
     pub ends: Ends,
     pub current_term: Option<u64>,
+    /// The byte order of the current term, if that is a bare number.
+    pub order_of_term: Option<Family>,
     /// Whether the entries are those of raft-rs or etcd, whose ids have no leader.
     pub has_protobuf_entries: bool,
     /// The fields of an entry.
@@ -362,7 +364,12 @@ impl Log<'_> {
                 && !may_be_null
                 && !(topic == Topic::Purge && self.may_be_absent_mark(row, item))
         };
-        let mut lone = lone_items(row, self.context, is_number);
+        let mut context = self.context;
+        // A zero is written like the other bare number, even if the entries have another byte order.
+        if row.is_long_zero() {
+            context.family = self.order_of_term.or(context.family);
+        }
+        let mut lone = lone_items(row, context, is_number);
         // A byte from 48 to 57 is also a digit, but a log that reaches so far has committed more than 9 entries.
         if topic == Topic::Commit && row.value.len() == 1 && self.ends.bounds.is_some() {
             lone.order_by_key(|item| Family::of(&item.field) != self.context.family);

@@ -353,6 +353,15 @@ impl Shown<'_> {
         self.rows.iter().any(|(row, _)| Words::of(row.name.as_bytes()).names_conf_state())
     }
 
+    /// The byte order of the current term, if the application has encoded it as a bare number.
+    fn order_of_term(&self, votes: &Votes) -> Option<Family> {
+        let (at, claim) = votes.claims.first()?;
+        let [(_, field)] = &claim.fields[..] else { return None };
+        let (row, _) = self.rows.get(*at)?;
+        let is_bare = row.is_encoded_by_program() && row.value.len() == size_of::<u64>();
+        Family::of(field).filter(|family| is_bare && matches!(family, Family::Little | Family::Big))
+    }
+
     /// The length of the record with the current term.
     fn term_bytes(&self, votes: &Votes) -> usize {
         let row = votes.claims.first().and_then(|(at, _)| self.rows.get(*at));
@@ -497,9 +506,19 @@ fn examine(
     by_bytes.order_by_key(|(group, votes)| std::cmp::Reverse(group.term_bytes(votes)));
     let has_protobuf_entries = matches!(codec, Some(ValueCodec::Protobuf(_)));
     let mut mark_readings = Vec::new();
+    let with_values =
+        groups.iter().flat_map(|group| &group.rows).filter(|(row, _)| !row.is_blank());
+    let places_with_values = BTreeSet::from_iter(with_values.map(|(_, place)| place));
     for (group, votes) in by_bytes {
         let entry = (&located, &of, has_protobuf_entries);
-        add_records(&mut records, &mut mark_readings, (group, votes), context(group), entry);
+        add_records(
+            &mut records,
+            &mut mark_readings,
+            &places_with_values,
+            (group, votes),
+            context(group),
+            entry,
+        );
     }
     layout.records = listed(records, &groups);
     if !layout.has(Role::Purged) && !candidate.has_groups() && layout.records.len() < RECORDS_MAX {
@@ -627,6 +646,7 @@ type Records = BTreeMap<(String, String), Record>;
 fn add_records(
     records: &mut Records,
     mark_readings: &mut Vec<Record>,
+    places_with_values: &BTreeSet<&(String, String)>,
     (group, votes): (&Shown<'_>, &Votes),
     context: Context,
     (located, of, has_protobuf_entries): (&Located, &Type, bool),
@@ -639,6 +659,7 @@ fn add_records(
         context,
         ends,
         current_term: votes.term(),
+        order_of_term: group.order_of_term(votes),
         has_protobuf_entries,
         entry: located,
         has_applied: group.rows.iter().any(|(row, _)| {
@@ -673,6 +694,10 @@ fn add_records(
         let purge_mark = row.purge_mark();
         let may_be_last = row.may_be_record() && Words::of(row.name.as_bytes()).says_end();
         if claim.is_none() && !is_near_log && !is_named && purge_mark.is_none() && !may_be_last {
+            continue;
+        }
+        // A zero does not show its byte order, so a group with another value decides.
+        if claim.is_none() && row.is_long_zero() && places_with_values.contains(place) {
             continue;
         }
         let marks = log.marks(row, claim.is_some()).into_iter().filter(|_| !row.is_cut);

@@ -64,12 +64,13 @@ impl Shaped {
             // An application of raft-rs may store the commit index only when it votes.
             let is_of_library =
                 shape == Shape::WithCommit && node.counter().is_some() && !context.has_own_messages;
+            // The application's own message need not have that field at all.
+            let is_left_out =
+                |item: &Item| parse.family == Family::Protobuf && item.counter() == Some(0);
             match more {
+                Some((Role::Commit, item)) if !is_of_library && is_left_out(item) => {}
                 Some((Role::Commit, item)) if !is_of_library && may_be_counter(item, context) => {
-                    let is_left_out = parse.family == Family::Protobuf && item.counter() == Some(0);
-                    if !is_left_out {
-                        claim = claim.with(Role::Commit, &Field::unknown());
-                    }
+                    claim = claim.with(Role::Commit, &Field::unknown());
                 }
                 Some((role, item)) => claim = claim.with(role, &item.field),
                 None => {}
