@@ -44,6 +44,14 @@ fn node(entries: Rows, numbers: &[(&'static str, u64)]) -> Case {
     case
 }
 
+/// The FastLog build votes in term 8, and appends these rows.
+fn run(case: &Case, first: u64, rows: &[(Term, Vec<u8>)]) {
+    let (new, old) = (case.path("n/raft.redb.fastlog"), case.path("n/raft.redb"));
+    let (log, group) = FastLog::on_disk_replacing(new, old, None, &Options::default()).unwrap();
+    own_store::vote(&log, group, Term(8), Some(Candidate::Id(3))).unwrap();
+    own_store::replace(&log, group, first, rows).unwrap();
+}
+
 /// The value at `pointer` in each group that `inspect` shows.
 fn of_groups(case: &Case, pointer: &str) -> Vec<Value> {
     let report = case.json("inspect n");
@@ -155,13 +163,40 @@ fn the_rollback_of_a_split_names_its_flag() {
 fn the_dry_run_of_a_rollback_finds_the_terms_of_a_log_that_was_empty() {
     let case = node(Rows::new(), &[]);
     case.out("migrate n --in-place");
-    let (new, old) = (case.path("n/raft.redb.fastlog"), case.path("n/raft.redb"));
-    let (log, group) = FastLog::on_disk_replacing(new, old, None, &Options::default()).unwrap();
-    own_store::vote(&log, group, Term(8), Some(Candidate::Id(3))).unwrap();
     let entries = [(1, 7), (2, 7), (3, 7), (4, 8), (5, 8), (6, 8)];
-    let entries = entries.map(|(index, term)| (Term(term), row(index, term)));
-    own_store::replace(&log, group, 1, &entries).unwrap();
-    drop(log);
+    run(&case, 1, &entries.map(|(index, term)| (Term(term), row(index, term))));
     case.out("migrate n --to redb --in-place --dry-run");
     case.out("migrate n --to redb --in-place");
+}
+
+#[test]
+fn a_key_that_a_split_leaves_alone_does_not_take_the_name_of_its_table() {
+    let case = empty_node();
+    let of_log =
+        [("current_term", 6), ("voted_for", 3), ("commit_index", 118), ("purged_index", 90)];
+    let mut state = records(&of_log);
+    state.extend(records(&[("schema_version", 2)]));
+    let tables = [("hard_state", state), ("orders", vec![("first", b"open".to_vec())])];
+    write_redb(&case.path("n/raft.redb"), &[("raft_log", rows(91..=120))], &tables);
+    case.out("migrate n --in-place --other-tables-to n/state.redb");
+    run(&case, 121, &[(Term(8), row(121, 8))]);
+    case.out("migrate n --to redb --in-place --other-tables-from n/state.redb");
+}
+
+#[test]
+fn whole_rows_are_not_wrapped_in_entries_of_raft_rs() {
+    let node = |payload: fn(u8) -> Vec<u8>| {
+        let case = empty_node();
+        let hard_state = vec![0x08, 6, 0x10, 3, 0x18, 20];
+        let state = vec![("compacted", vec![0x08, 20, 0x10, 5]), ("hard_state", hard_state)];
+        write_redb(&case.path("n/raft.redb"), &[("raft_log", Rows::new())], &[("meta", state)]);
+        case.out("migrate n --in-place");
+        run(&case, 21, &[21, 22].map(|index| (Term(8), payload(index))));
+        case
+    };
+    let rollback = "migrate n --to redb --in-place";
+    node(|index| vec![b'k', index]).out(rollback);
+    let case = node(|index| vec![0x08, 8, 0x10, index, 0x1a, 1, b'k']);
+    case.says(rollback, 12, &["messages of its own"]);
+    case.out(&format!("{rollback} --to-redb-schema eraftpb"));
 }

@@ -5,6 +5,7 @@ use crate::formats::embedded::rows::entry_at;
 use crate::formats::embedded::{GroupLayout, Instructions, WayBack};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas;
+use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{GroupId, LogState};
 
 impl WayBack<'_> {
@@ -20,6 +21,14 @@ impl WayBack<'_> {
         let groups = self.store.groups()?;
         for group in groups.iter().filter(|group| chosen.is_none_or(|one| one == *group)) {
             let Ok(state) = self.completed_state(group) else { continue };
+            if self.has_whole_rows_as_commands(group, &state) {
+                let what = "the log was empty at its conversion, so raftlog assumed the entries of \
+                    raft-rs, but the application seems to have appended messages of its own";
+                let way_out = "if each payload is only a command, add --to-redb-schema eraftpb. \
+                    Otherwise the old application could not read the result: stay on FastLog, or let \
+                    the node rejoin with the redb build";
+                return Err(self.refusals(group).refused(what, way_out));
+            }
             if let Some(returning) = self.described(group)? {
                 let mut names = [&self.tables.logs, &self.tables.records].into_iter().flatten();
                 let Some(name) = names.find(|name| !returning.has_table(name)) else { continue };
@@ -61,6 +70,28 @@ impl WayBack<'_> {
             return Err(self.refusals(group).refused(what, &way_out));
         }
         Ok(())
+    }
+
+    /// Whether a program without an adapter seems to append whole rows, which the encoding of raft-rs would
+    /// wrap once more. Only a log that was empty at its conversion can have got that encoding by mistake.
+    fn has_whole_rows_as_commands(&self, group: &GroupId, state: &LogState) -> bool {
+        let note = RedbNote::read(&state.note);
+        let was_empty = note.left_with.is_some_and(|(first, last)| first > last);
+        let is_of_raft_rs = GroupLayout::of(state).is_some_and(|layout| layout.is_protobuf());
+        if !was_empty || !is_of_raft_rs || note.opaque.is_some() {
+            return false;
+        }
+        let has_own_term = |index| {
+            let Some(entry) = entry_at(self.store, group, index) else { return false };
+            let Ok(all) = fields(entry.payload_bytes()).collect::<Result<Vec<_>, _>>() else {
+                return false;
+            };
+            all.iter()
+                .any(|(_, field)| matches!(field, Field::Number(number) if *number == entry.term.0))
+        };
+        state
+            .bounds
+            .is_some_and(|bounds| has_own_term(bounds.first()) && has_own_term(bounds.last()))
     }
 
     /// Whether a program has written a group without a schema. Converted entries have the number that

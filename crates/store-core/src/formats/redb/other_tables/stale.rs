@@ -82,6 +82,8 @@ pub(crate) struct Change {
     commit: Option<u64>,
     /// `None` if any record may be left over.
     leftovers: Option<Leftovers>,
+    /// The tables in which the layout has records of the log.
+    record_tables: Vec<String>,
 }
 
 impl Change {
@@ -101,9 +103,19 @@ impl Change {
         let is_replaced = term.is_some_and(|term| term > 0 && Some(term) != left_term);
         let has_new_last_entry = is_replaced || left.is_none_or(|(_, last)| last != now.1);
         let new_term = current.filter(|it| Some(*it) != left_current);
-        (has_new_last_entry || left != Some(now) || left_current.and(new_term).is_some()).then_some(
-            Change { left, now, left_term, has_new_last_entry, new_term, commit, leftovers },
-        )
+        let has_changed =
+            has_new_last_entry || left != Some(now) || left_current.and(new_term).is_some();
+        let record_tables = record_tables(state);
+        has_changed.then_some(Change {
+            left,
+            now,
+            left_term,
+            has_new_last_entry,
+            new_term,
+            commit,
+            leftovers,
+            record_tables,
+        })
     }
 
     /// The change after the node with this `state` has appended, voted and purged.
@@ -114,7 +126,16 @@ impl Change {
         let first = left.map_or(0, |(_, last)| last).saturating_add(AHEAD);
         let (now, left_term) = ((first, first), left_terms.map(|(term, _)| term));
         let (new_term, commit) = (Some(AHEAD), Some(first));
-        Change { left, now, left_term, has_new_last_entry: true, new_term, commit, leftovers: None }
+        Change {
+            left,
+            now,
+            left_term,
+            has_new_last_entry: true,
+            new_term,
+            commit,
+            leftovers: None,
+            record_tables: record_tables(state),
+        }
     }
 
     fn is_purged(&self) -> bool {
@@ -173,9 +194,10 @@ impl Change {
         let (has_name, parts) = (row.key.iter().any(u8::is_ascii_alphabetic), Part::of(value, []));
         let key = if has_name { &row.key[..] } else { b"" };
         let is_leftover = |number| self.is_leftover(&row.name(), value, number);
-        // A table with one row may have the name of its record.
+        // A table with one row may have the name of its record, unless a split has taken the other rows.
+        let is_named_by_table = row.is_alone && !self.record_tables.contains(&row.table);
         (has_name || place == Place::Records) && self.outdates(place, key, &parts, &is_leftover)
-            || row.is_alone && self.outdates(place, row.table.as_bytes(), &parts, &is_leftover)
+            || is_named_by_table && self.outdates(place, row.table.as_bytes(), &parts, &is_leftover)
     }
 
     /// An old number counts only if it `is_leftover`, or if it is beside the log under the name of a
@@ -276,6 +298,12 @@ impl Change {
             _ => None,
         }
     }
+}
+
+fn record_tables(state: &LogState) -> Vec<String> {
+    let Some(description) = RedbNote::read(&state.note).described else { return Vec::new() };
+    let of_log = description.layout.records.into_iter().filter(|record| record.is_of_log());
+    of_log.map(|record| record.table).collect()
 }
 
 /// How likely the rows of a table are to describe the log.
