@@ -131,7 +131,7 @@ pub(super) fn readings_of(bytes: &[u8]) -> impl Iterator<Item = (usize, LogId)> 
     encodings.filter_map(|(number, encoding)| Some((number, encoding.read(bytes)?)))
 }
 
-/// The purge mark that a store would write for [`MarkExample::ID`].
+/// The purge mark that a store would write for `MarkExample::ID`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkExample {
     key: String,
