@@ -394,7 +394,7 @@ fn the_pattern_in_a_hint_works() {
         let (_, err) = run(&[12], &["inspect", text(&data)]);
         match pattern {
             Some(pattern) => {
-                assert!(hint(&err).ends_with(&format!("--redb-file-pattern '{pattern}'")), "{err}");
+                assert!(err.contains(&format!("--redb-file-pattern '{pattern}'\n")), "{err}");
                 let command = ["inspect", text(&data), "--redb-file-pattern", pattern];
                 let shown = result(&[0, 3], &command);
                 assert_eq!(shown["groups"].as_array().map(Vec::len), Some(2), "{shown}");
