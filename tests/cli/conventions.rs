@@ -521,6 +521,27 @@ fn a_locked_log_is_refused_unless_a_lock_timeout_is_given() {
 }
 
 #[test]
+fn the_probe_of_another_reader_is_not_taken_for_a_writer() {
+    use rustix::fs::{FlockOperation, fcntl_lock};
+    let dir = tempfile::tempdir().expect("directory");
+    let path = dir.path().join("read.redb");
+    fs::copy(redb("redb-twins", "twin-v1"), &path).expect("copy");
+    let file = fs::File::open(&path).expect("open");
+    for _ in 0..5 {
+        let mut command = binary();
+        command.args([Path::new("inspect"), &path]).stdout(Stdio::null());
+        let mut reader = command.spawn().expect("starts");
+        while reader.try_wait().expect("state").is_none() {
+            for step in [FlockOperation::NonBlockingLockShared, FlockOperation::NonBlockingUnlock] {
+                fcntl_lock(&file, step).expect("no conflict");
+                std::thread::sleep(std::time::Duration::from_millis(1));
+            }
+        }
+        assert_eq!(reader.wait().expect("ends").code(), Some(0));
+    }
+}
+
+#[test]
 fn backup_of_a_locked_log_explains_how_to_back_up_a_running_server() {
     let temp = tempfile::tempdir().expect("directory");
     let back_up_locked = |archive: &str, dir: &str, log: &str| {

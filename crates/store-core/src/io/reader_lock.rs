@@ -14,10 +14,13 @@ pub(crate) use system::ReaderLock;
 mod system {
     use std::fs::File;
     use std::io;
+    use std::time::Duration;
 
     use nix::errno::Errno;
     use nix::fcntl::{FcntlArg, fcntl};
     use nix::libc;
+    use raftlog_vfs::Clock;
+    use raftlog_vfs::os::OsClock;
 
     pub(crate) struct ReaderLock(File, u64);
 
@@ -26,13 +29,33 @@ mod system {
         libc::flock { l_type, l_whence: 0, l_start: offset.cast_signed(), l_len: 1, l_pid: 0 }
     }
 
+    /// Whether no process locks the byte at `offset`.
+    ///
+    /// Another reader locks the whole file for a moment when it probes for a writer. The system reports only
+    /// one lock, so that one may hide a writer's, and this waits for it to end.
+    fn is_free(file: &File, offset: u64) -> Result<bool, Errno> {
+        const ATTEMPTS_MAX: u32 = 1000;
+        const PAUSE: Duration = Duration::from_millis(1);
+        for _ in 0..ATTEMPTS_MAX {
+            let mut found = byte(libc::F_WRLCK, offset);
+            fcntl(file, FcntlArg::F_OFD_GETLK(&mut found))?;
+            let kind = libc::c_int::from(found.l_type);
+            let may_be_probe = kind == libc::F_RDLCK && found.l_start == 0 && found.l_len == 0;
+            if !may_be_probe {
+                return Ok(kind == libc::F_UNLCK);
+            }
+            OsClock.sleep(PAUSE);
+        }
+        Ok(false)
+    }
+
     impl ReaderLock {
         pub(crate) fn take(file: File, readers: u64, writers: u64) -> io::Result<Option<Self>> {
-            let (lock, mut found) = (ReaderLock(file, readers), byte(libc::F_WRLCK, writers));
+            let lock = ReaderLock(file, readers);
             let asked = fcntl(&lock.0, FcntlArg::F_OFD_SETLK(&byte(libc::F_RDLCK, readers)))
-                .and_then(|_| fcntl(&lock.0, FcntlArg::F_OFD_GETLK(&mut found)));
+                .and_then(|_| is_free(&lock.0, writers));
             match asked {
-                Ok(_) => Ok((libc::c_int::from(found.l_type) == libc::F_UNLCK).then_some(lock)),
+                Ok(is_free) => Ok(is_free.then_some(lock)),
                 Err(Errno::EAGAIN | Errno::EACCES) => Ok(None),
                 Err(Errno::EINVAL | Errno::ENOSYS | Errno::EOPNOTSUPP) => {
                     Err(io::ErrorKind::Unsupported.into())
