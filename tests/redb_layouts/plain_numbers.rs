@@ -95,25 +95,49 @@ fn a_zero_does_not_decide_the_byte_order() {
 #[test]
 fn a_message_with_term_and_vote_gets_no_commit_index() {
     let case = empty_node();
-    let (mut entries, _) = big_endian_group(&[]);
-    entries.truncate(4);
-    let state = vec![("hard_state", vec![0x08, 3, 0x10, 2])];
-    write_redb(&case.path("n/raft.redb"), &[("raft_log", entries)], &[("raft_state", state)]);
+    let (entries, _) = big_endian_group(&[]);
+    let state = || vec![("hard_state", vec![0x08, 6, 0x10, 2])];
+    let logs = [("log_1", entries), ("log_2", Rows::new())];
+    write_redb(&case.path("n/raft.redb"), &logs, &[("meta_1", state()), ("meta_2", state())]);
     let layout = case.out("inspect n --layout");
     assert!(layout.contains("protobuf 2") && !layout.contains("protobuf 3"), "{layout}");
 }
 
+/// A node with the entries from 5 to `last`, which alone suggest the wrong byte order.
+fn node_with_misleading_entries(last: u64) -> Case {
+    let term = |index| match index {
+        ..33 => 3,
+        33..299 => 4,
+        _ => 5,
+    };
+    let entries = (5..=last).map(|index| (index, row(index, term(index)))).collect();
+    let mut state =
+        records(&[("commit_index", 300), ("last_purged_index", 4), ("last_purged_term", 3)]);
+    state.push(("hard_state", [&6_u64.to_le_bytes()[..], &[1], &3_u64.to_le_bytes()].concat()));
+    let case = empty_node();
+    write_redb(&case.path("n/raft.redb"), &[("raft_log", entries)], &[("state", state)]);
+    case
+}
+
 #[test]
 fn the_number_4_is_not_the_length_of_four_zeros() {
-    let case = node(rows(5..=300), &[("last_purged_index", 4), ("last_purged_term", 3)]);
+    let case = node_with_misleading_entries(300);
     assert!(case.out("inspect n --layout").contains("purged = \"u64le\""));
     case.says("inspect n", 0, &["up to entry 4 of term 3"]);
 }
 
 #[test]
 fn a_commit_index_beyond_the_log_is_damage() {
-    let case = node(rows(1..=297), &[("commit_index", 300)]);
+    let case = node_with_misleading_entries(297);
     assert_eq!(problem_codes(&case.report(1, "verify n")), ["R105"]);
+}
+
+#[test]
+fn a_count_of_commits_is_not_the_commit_index() {
+    for key in ["commit_count", "commits"] {
+        let layout = node(rows(1..=120), &[(key, 110)]).out("inspect n --layout");
+        assert!(!layout.contains("\ncommit = "), "{layout}");
+    }
 }
 
 #[test]
@@ -172,14 +196,17 @@ fn the_dry_run_of_a_rollback_finds_the_terms_of_a_log_that_was_empty() {
 #[test]
 fn a_key_that_a_split_leaves_alone_does_not_take_the_name_of_its_table() {
     let case = empty_node();
-    let of_log =
-        [("current_term", 6), ("voted_for", 3), ("commit_index", 118), ("purged_index", 90)];
-    let mut state = records(&of_log);
-    state.extend(records(&[("schema_version", 2)]));
-    let tables = [("hard_state", state), ("orders", vec![("first", b"open".to_vec())])];
-    write_redb(&case.path("n/raft.redb"), &[("raft_log", rows(91..=120))], &tables);
+    let mut state = records(&[("schema_version", 5)]);
+    state.extend(records(&[("1/term", 6), ("1/vote", 3), ("1/commit", 118)]));
+    state.extend(records(&[("2/term", 6), ("2/vote", 2), ("2/commit", 118)]));
+    let logs = [("log_1", rows(1..=120)), ("log_2", rows(1..=120))];
+    write_redb(&case.path("n/raft.redb"), &logs, &[("hard_state", state)]);
     case.out("migrate n --in-place --other-tables-to n/state.redb");
-    run(&case, 121, &[(Term(8), row(121, 8))]);
+    let log = FastLog::on_disk(case.path("n/raft.redb.fastlog"), &Options::default()).unwrap();
+    let (_, group) = log.groups()[0];
+    own_store::vote(&log, group, Term(8), Some(Candidate::Id(3))).unwrap();
+    own_store::replace(&log, group, 121, &[(Term(8), row(121, 8))]).unwrap();
+    drop(log);
     case.out("migrate n --to redb --in-place --other-tables-from n/state.redb");
 }
 

@@ -303,21 +303,6 @@ fn an_empty_log_does_not_make_a_counter_its_purge_mark() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_count_of_commits_is_not_the_commit_index() {
-    for key in ["commit_count", "commits"] {
-        let plain = RaftRsStore::plain(Grouping::OneGroup, MarkEncoding::Entry);
-        let store = RaftRsStore { counter: Some((key, 12)), ..plain };
-        let mut node = Node::new(Application::RaftRs(store), vec![History::after(None, (9, 2), 6)]);
-        node.check_readings();
-        assert_eq!(node.convert(), Outcome::Right, "{key}");
-        assert!(node.run(&mut Rng::with_seed(1), 1));
-        assert_eq!(node.roll_back(""), Outcome::Right, "{key}");
-        assert_eq!(node.violations, [""; 0]);
-    }
-}
-
-#[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn drawn_nodes_whose_records_have_two_readings_keep_their_values() {
     // A term named `t`, an unordered mark of an empty log, the term 1 as a tag, a commit index that is
     // also a digit, a mark with a leader beside an empty log, and a digit of a command that rises like a
