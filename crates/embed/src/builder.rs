@@ -8,15 +8,12 @@ use std::sync::Arc;
 use crate::import::files::Files;
 use crate::keys::{Declared, record_in};
 use crate::log::Log;
-use crate::resume::Anchor;
-use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, node_record, resume};
+use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, node_record};
 use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::{Memory, Options, PastCache};
-use raftlog_model::LogState;
+use raftlog_model::{LogIndex, LogState};
 use raftlog_store_core::api::RedbFormat;
-use raftlog_store_core::formats::embedded::{
-    AnchorStamp, GroupLayout, Record, RedbTables, has_copied_times,
-};
+use raftlog_store_core::formats::embedded::{GroupLayout, Record, RedbTables};
 use raftlog_store_core::formats::redb::other_tables::{Whereabouts, set_whereabouts};
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Fs, Vfs};
@@ -48,14 +45,24 @@ impl<A> fmt::Debug for Builder<A> {
     }
 }
 
+/// Why a log is opened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// A node runs on it.
+    Run,
+    /// It is filled from the old store, or compared with it.
+    Import,
+    /// It is copied to the old store, or compared with it.
+    Export,
+}
+
 /// What the application and its adapter have said about the log.
 #[derive(Clone)]
 pub(crate) struct Settings {
     pub(crate) program: Program,
     /// See [`Adapter::types`]. Only openraft has them.
     pub(crate) types: Option<Types>,
-    /// See [`Adapter::voter_sets`].
-    pub(crate) voter_sets: fn(&[u8]) -> Option<usize>,
+    pub(crate) purpose: Purpose,
     /// The directory of the FastLog.
     pub(crate) path: PathBuf,
     pub(crate) fs: Arc<dyn Fs>,
@@ -74,6 +81,12 @@ pub(crate) struct Settings {
     pub(crate) keys: Vec<Declared>,
     /// See [`Builder::sync_commit_index`].
     pub(crate) syncs_commits: bool,
+    /// See [`Builder::applied_index`].
+    pub(crate) applied_index: Option<LogIndex>,
+    /// See [`Builder::allow_lossy_codec`].
+    pub(crate) allows_lossy_codec: bool,
+    /// See [`Builder::allow_missing_snapshot`].
+    pub(crate) allows_missing_snapshot: bool,
     /// Whether a new log may be created beside the logs of other stores.
     pub(crate) has_neighbours: bool,
     /// The paths beside the log that are not this node's log; see [`Builder::beside`].
@@ -92,7 +105,7 @@ impl<A: Adapter> Builder<A> {
         let settings = Settings {
             program: A::program(),
             types: A::types(),
-            voter_sets: A::voter_sets,
+            purpose: Purpose::Run,
             path: normalised(path),
             fs: Arc::new(OsFs),
             clock: Arc::new(OsClock),
@@ -110,6 +123,9 @@ impl<A: Adapter> Builder<A> {
             redb_layout: None,
             keys: Vec::new(),
             syncs_commits: false,
+            applied_index: None,
+            allows_lossy_codec: false,
+            allows_missing_snapshot: false,
             has_neighbours: false,
             no_logs: Vec::new(),
             has_own_store: false,
@@ -223,10 +239,38 @@ impl<A: Adapter> Builder<A> {
 
     /// Syncs each new commit index before the node acts on it, which costs a second sync for a write.
     /// Only a program that reads a state machine in memory without asking Raft needs this: after a
-    /// power cut, that state machine is otherwise behind until the next leader has reached it. A
-    /// leader on openraft then also syncs each entry before it sends it, and resumes after any crash.
+    /// power cut, that state machine is otherwise behind until the next leader has reached it.
     pub fn sync_commit_index(mut self) -> Builder<A> {
         self.settings.syncs_commits = true;
+        self
+    }
+
+    /// On raft-rs, gives the index that a durable state machine has applied: the value of `Config::applied`. A
+    /// power cut can lose the newest commit index, and raft-rs would then panic, so the commit index is raised
+    /// to this index. An index beyond the log is an error. For many groups, or a state machine that is opened
+    /// after the log, call `LogStore::set_applied` instead.
+    pub fn applied_index(mut self, index: u64) -> Builder<A> {
+        self.settings.applied_index = Some(LogIndex(index));
+        self
+    }
+
+    /// On openraft, lets `import_from` use a codec that reads `Some(None)` as `None`, as JSON and MessagePack
+    /// do. JSON also reads `Some(NaN)` and `Some(INFINITY)` so.
+    ///
+    /// Call this if the old store has the same codec, because nothing changes then. Otherwise it accepts that
+    /// this node applies a later command with such a value differently from the nodes on the old store.
+    pub fn allow_lossy_codec(mut self) -> Builder<A> {
+        self.settings.allows_lossy_codec = true;
+        self
+    }
+
+    /// On raft-rs, lets an import or an export finish although the old store keeps answering that its snapshot
+    /// is temporarily unavailable.
+    ///
+    /// Call this if the store builds its snapshots on demand, from a durable state machine. For any other store,
+    /// it accepts that the snapshot is lost, with the state in it.
+    pub fn allow_missing_snapshot(mut self) -> Builder<A> {
+        self.settings.allows_missing_snapshot = true;
         self
     }
 
@@ -258,7 +302,14 @@ impl<A: Adapter> Builder<A> {
     /// # Errors
     /// `OtherCodec`, `Import`, and `Groups` if the log has several groups; see [`Error`].
     pub fn open(self) -> A::Outcome<A> {
-        A::run(move || self.settings.open()?.only_group().map(A::from))
+        A::run(move || {
+            let applied_index = self.settings.applied_index;
+            let group = self.settings.open()?.only_group()?;
+            if let Some(applied) = applied_index {
+                group.raise_commit_to_applied(applied)?;
+            }
+            Ok(A::from(group))
+        })
     }
 
     /// Opens a log that many Raft groups share.
@@ -266,7 +317,14 @@ impl<A: Adapter> Builder<A> {
     /// # Errors
     /// As [`Builder::open`], but for any number of groups. `Groups` if the only group has no name.
     pub fn open_groups(self) -> A::Outcome<Groups<A>> {
-        A::run(move || self.settings.open().and_then(Groups::new))
+        A::run(move || {
+            if self.settings.applied_index.is_some() {
+                let what = "`applied_index` fits only a log with one group. Call `set_applied` on each \
+                    group instead";
+                return Err(Error::Settings(what.to_owned()));
+            }
+            Groups::new(self.settings.open()?)
+        })
     }
 }
 
@@ -278,6 +336,11 @@ impl Settings {
             return Err(Error::Settings(format!(
                 "expected a key name that identifies its record, found {name:?}. Use `redb_key_of`"
             )));
+        }
+        if self.applied_index.is_some() && !self.program.is_raft_rs() {
+            let what =
+                "`applied_index` is for raft-rs. Remove it: openraft asks the state machine itself";
+            return Err(Error::Settings(what.to_owned()));
         }
         let codec = self.program.codec;
         let (schema, note) = GroupLayout::describe(codec, &self.tables).map_err(Error::Settings)?;
@@ -306,7 +369,6 @@ impl Settings {
         let settings = &log.settings;
         let files = node_record::read(settings, log.engine());
         log.keep_record(node_record::for_start(settings, log.engine(), &files)?);
-        log.detect_copy();
 
         // The placeholder must follow a FastLog that was moved, even if the program no longer imports.
         let old_log = settings
@@ -320,7 +382,8 @@ impl Settings {
     }
 
     /// Opens the log for an import or an export, which reads the entries in order and needs no cache.
-    pub(crate) fn open_for_copy(mut self) -> Result<Arc<Log>, Error> {
+    pub(crate) fn open_for_copy(mut self, purpose: Purpose) -> Result<Arc<Log>, Error> {
+        self.purpose = purpose;
         self.options.memory = Memory::Index;
         self.open_engine()
     }
@@ -334,16 +397,11 @@ impl Settings {
             Some(bytes) => options.with_size_limit(bytes),
             None => options.into(),
         };
-        // Opening the log may change the file times that show whether it is a copy.
-        let had_copied_times = has_copied_times(self.fs.as_ref(), &self.path);
         let engine = options.open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;
-        let stamp = AnchorStamp::of(self.fs.as_ref(), &self.path);
-        let anchor = stamp.map(|stamp| Anchor { stamp, had_copied_times });
-        resume::mark_crash(&engine)?;
         // Free space now, because a node that a full disk has stopped may not get as far as its
         // next compaction. A failure does not stop the start, and `purge_error` reports it.
         let _shows_in_purge_error = engine.purge_if_full();
         engine.purge_in_background()?;
-        Ok(Arc::new(Log::new(engine, new_group, self, anchor)))
+        Ok(Arc::new(Log::new(engine, new_group, self)))
     }
 }

@@ -1,6 +1,7 @@
 //! [`Group`]: one Raft group, with entries and records in the program's codec.
 
 mod for_adapters;
+mod start;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -142,7 +143,7 @@ impl Group {
 
     /// Removes the entries from `first` on.
     pub fn truncate(&self, batch: &mut Batch, first: LogIndex) {
-        self.records.membership_change.truncating_from(first);
+        self.membership_places().known.retain(|index| *index < first);
         if let Some(bounds) = self.bounds()
             && first <= bounds.last()
         {

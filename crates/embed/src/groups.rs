@@ -116,8 +116,8 @@ impl<A: Adapter> Groups<A> {
     }
 
     /// Removes a group with its vote and its entries, and frees their space. Do this only after the
-    /// node has left the group: a group that is created again has forgotten its vote. Handles to the
-    /// group return errors from now on.
+    /// node has left the group. If the group returns, create it with the vote that it had. Handles to
+    /// the group return errors from now on.
     ///
     /// # Errors
     /// `Groups` if there is none with this name; `Log` if the write or the sync fails.

@@ -11,7 +11,7 @@
 //! | `resume.rs` | whether a leader resumes after a restart, or must win an election |
 //! | `group.rs`, `records.rs` | how entries, the vote, the commit index and the purge mark are stored |
 //! | `log.rs` | how a group is created and removed, and what a clean close records |
-//! | `persisting.rs`, `purge_rounds.rs` | how the writes of many groups share a sync |
+//! | `persisting.rs` | how the writes of many groups share a sync |
 
 #![doc(hidden)]
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
@@ -30,7 +30,6 @@ mod node_record;
 mod open_group;
 mod persisting;
 mod program;
-mod purge_rounds;
 mod purged_members;
 mod records;
 mod resume;
@@ -45,6 +44,4 @@ pub use import::{Export, Import, Progress, RowDigest, Work};
 pub use persisting::Persisting;
 pub use program::{Adapter, Program};
 #[doc(hidden)]
-pub use program::{Types, Value};
-#[doc(hidden)]
-pub use purge_rounds::AnnouncedPurge;
+pub use program::{Grant, Types, Value};

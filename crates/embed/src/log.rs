@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
 
 use crate::builder::Settings;
 use crate::open_group::Checked;
-use crate::purge_rounds::PurgeRounds;
 use crate::records::Records;
-use crate::resume::{Anchor, ResumeRule, Witness};
+use crate::resume::ResumeRule;
 use crate::{Error, Group, Persisting, node_record, open_group, tables_file};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
@@ -35,17 +34,14 @@ pub(crate) struct Log {
     /// What the groups recorded about the old store at the start. It outlasts their removal.
     pub(crate) siblings: Option<Siblings>,
     pub(crate) settings: Settings,
-    pub(crate) witness: Option<Witness>,
     open_groups: Mutex<OpenGroups>,
-    pub(crate) purge_rounds: Arc<PurgeRounds>,
     /// What every group records about the node's files. An export leaves the stored record as it is.
     node_record: OnceLock<NodeRecord>,
-    anchor: Option<Anchor>,
-    /// See [`Log::detect_copy`].
-    detects_copy: AtomicBool,
     /// Whether the program has asked for all groups, and not for a single one.
     is_shared: AtomicBool,
-    is_closed: AtomicBool,
+    /// Each of these warnings is given once, however many groups the log has.
+    pub(crate) warning_of_missing_id: Once,
+    pub(crate) warning_of_elections: Once,
 }
 
 impl Drop for Log {
@@ -56,13 +52,7 @@ impl Drop for Log {
 }
 
 impl Log {
-    pub(crate) fn new(
-        engine: FastLog,
-        new_group: LogState,
-        settings: Settings,
-        anchor: Option<Anchor>,
-    ) -> Log {
-        let witness = Witness::open(&settings, &engine);
+    pub(crate) fn new(engine: FastLog, new_group: LogState, settings: Settings) -> Log {
         let siblings =
             Siblings::of(node_record::groups_of(&engine).map(|(id, _, state)| (id, state)))
                 .or_else(|| tables_file::read(&settings));
@@ -71,14 +61,11 @@ impl Log {
             new_group,
             siblings,
             settings,
-            witness,
             open_groups: Mutex::default(),
-            purge_rounds: Arc::default(),
             node_record: OnceLock::new(),
-            anchor,
-            detects_copy: AtomicBool::new(false),
             is_shared: AtomicBool::new(false),
-            is_closed: AtomicBool::new(false),
+            warning_of_missing_id: Once::new(),
+            warning_of_elections: Once::new(),
         }
     }
 
@@ -100,17 +87,6 @@ impl Log {
         self.node_record.get()
     }
 
-    /// From now on, opening a group checks whether the log is a copy, which usually forces an election. That is
-    /// off at first, because a log that is only compared with the old store must keep its votes.
-    pub(crate) fn detect_copy(&self) {
-        self.detects_copy.store(true, Ordering::Relaxed);
-    }
-
-    /// `None` until [`Log::detect_copy`] is called.
-    pub(crate) fn anchor_for_copy_detection(&self) -> Option<Anchor> {
-        if self.detects_copy.load(Ordering::Relaxed) { self.anchor } else { None }
-    }
-
     /// From now on, closing one group only syncs the log.
     pub(crate) fn mark_as_shared(&self) {
         self.is_shared.store(true, Ordering::Relaxed);
@@ -120,9 +96,20 @@ impl Log {
         self.is_shared.load(Ordering::Relaxed)
     }
 
-    /// The rule that decides whether the leader of the group with these `records` resumes.
-    pub(crate) fn resume_rule<'l>(&'l self, records: &'l Records) -> ResumeRule<'l> {
-        ResumeRule { settings: &self.settings, engine: &self.engine, records }
+    /// The rule that decides whether the leader of the group with these `records` resumes. `None` for raft-rs,
+    /// where no leader does.
+    pub(crate) fn resume_rule<'l>(&'l self, records: &'l Records) -> Option<ResumeRule<'l>> {
+        let types = self.settings.types.as_ref()?;
+        Some(ResumeRule { settings: &self.settings, types, engine: &self.engine, records })
+    }
+
+    /// Waits for a write that the next start repeats if it is lost. A log with many groups does not wait,
+    /// because that would cost a sync for each group.
+    pub(crate) fn await_repeatable(&self, write: Ticket) -> Result<(), Error> {
+        if !self.is_shared() {
+            write.wait_for(Ack::Written)?;
+        }
+        Ok(())
     }
 }
 
@@ -193,18 +180,13 @@ impl Log {
         number: GroupNo,
     ) -> Result<Group, Error> {
         let (group, changes) = self.submit_open(id, number)?;
-        let Some(changes) = changes else { return Ok(group) };
-        if self.is_shared() {
-            // A wait would cost a sync for each group. If the changes are lost, the next start repeats them.
-            group.keep_opening(changes);
-        } else {
-            // A kill would otherwise leave a log that is neither closed nor has a restart vote.
-            changes.wait_for(Ack::Written)?;
+        if let Some(changes) = changes {
+            self.await_repeatable(changes)?;
         }
         Ok(group)
     }
 
-    /// Like [`Log::open_group`], but the caller must wait until the changes to the group are written.
+    /// Like [`Log::open_group`], but returns the write with the changes to the group.
     pub(crate) fn submit_open(
         self: &Arc<Log>,
         id: &GroupId,
@@ -276,49 +258,28 @@ impl Log {
 
 /// Closing.
 impl Log {
-    /// Records that no open group has lost anything, and closes the engine.
+    /// Completes the records of each open group, and closes the engine.
     pub(crate) fn close(&self) -> Result<(), Error> {
         let opened = std::mem::take(&mut *self.open_groups());
-        let groups_closed = opened.values().try_for_each(|group| self.close_group(group));
+        let groups_closed = opened.values().try_for_each(|group| self.close_group(&group.records));
         // The engine is closed even if a group has failed.
         let engine_closed = self.engine.close_shared();
-        // At a second close, the shared memory may already belong to the next run.
-        let is_first_close = !self.is_closed.swap(true, Ordering::Relaxed);
-        if is_first_close && engine_closed.is_ok() {
-            self.remove_unneeded_witness(&opened);
-        }
         groups_closed.and(engine_closed.map_err(Error::from))
     }
 
-    /// Puts the committed entry into its key, and tells the next start that the group was closed.
-    fn close_group(&self, OpenGroup { id, records }: &OpenGroup) -> Result<(), Error> {
+    /// Puts the committed entry into its key, from which a rollback takes it.
+    fn close_group(&self, records: &Records) -> Result<(), Error> {
         let Some(mut state) = self.engine.state(records.number) else { return Ok(()) };
-        let mut batch = Batch::new();
-        if let Some(committed) = records.committed().as_ref() {
-            if state.hard.commit < Some(committed.id.index) {
-                // A snapshot has committed more than the log has, and its purge has not come. The log lacks
-                // what the node has acted on, so the next start must treat this close as a crash.
-                return Ok(());
-            }
-            records.write(&self.settings, &mut batch, &mut state, Record::Committed, committed)?;
+        let Some(committed) = records.committed().clone() else { return Ok(()) };
+        // A snapshot may have committed more than the log has, if its purge has not come.
+        if state.hard.commit < Some(committed.id.index) {
+            return Ok(());
         }
-        self.resume_rule(records).end_run(&mut batch, id, &state)?;
+        let mut batch = Batch::new();
+        records.write(&self.settings, &mut batch, &mut state, Record::Committed, &committed)?;
         if !batch.is_empty() {
-            // Closing the engine writes the batches of all groups together.
-            self.engine.submit_held(batch)?;
+            let _written_by_close = self.engine.submit_held(batch)?;
         }
         Ok(())
-    }
-
-    /// The witness stays if a group was not opened and closed since a crash or a restore.
-    fn remove_unneeded_witness(&self, opened: &OpenGroups) {
-        let Some(witness) = &self.witness else { return };
-        for (_, number) in self.engine.groups() {
-            let Some(state) = self.engine.state(number) else { continue };
-            if witness.is_needed_by(number, &state, opened.contains_key(&number)) {
-                return;
-            }
-        }
-        witness.remove();
     }
 }

@@ -14,7 +14,6 @@ use crate::builder::Settings;
 use crate::import::own_store::note_imported_groups;
 use crate::log::Log;
 use crate::records::{RecordKeys, Records};
-use crate::resume::Evidence;
 use crate::{Error, guessed_codec};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::{Batch, FastLog, REDB_LAYOUT_KEY};
@@ -35,15 +34,18 @@ pub(crate) struct Checked {
 /// Checks a group of `log`. If the log does not have the group, the changes create it.
 pub(crate) fn check(log: &Log, id: &GroupId, number: GroupNo) -> Result<Checked, Error> {
     let mut group = Opening::read_stored_state(log, number)?;
-    let records = group.check_with_program_types()?;
-    group.decide_vote(&records)?;
+    // Whether the group is opaque is recorded at its first check, which is usually the first start.
+    let is_first_check = group.layout()?.is_opaque().is_none();
+    let records = group.check_with_program_types(is_first_check)?;
+    if let Some(rule) = log.resume_rule(&records) {
+        rule.open(&mut group.state, !is_first_check)?;
+    }
     let changes = group.changes(id)?;
     Ok(Checked { records, state: group.state, changes })
 }
 
 /// A group while it is being opened.
 struct Opening<'l> {
-    log: &'l Log,
     settings: &'l Settings,
     engine: &'l FastLog,
     number: GroupNo,
@@ -96,7 +98,6 @@ impl<'l> Opening<'l> {
         }
         note_imported_groups(settings, &mut state);
         Ok(Opening {
-            log,
             settings,
             engine,
             number,
@@ -110,11 +111,8 @@ impl<'l> Opening<'l> {
     }
 
     /// The second step. The node must never run on records or entries that it cannot decode.
-    fn check_with_program_types(&mut self) -> Result<Records, Error> {
-        // Whether the group is opaque is recorded at its first check, which is usually the first start.
-        let recorded_as_opaque = self.layout()?.is_opaque();
-        let is_first_check = recorded_as_opaque.is_none();
-        let mut is_opaque = recorded_as_opaque == Some(true);
+    fn check_with_program_types(&mut self, is_first_check: bool) -> Result<Records, Error> {
+        let mut is_opaque = self.layout()?.is_opaque() == Some(true);
 
         let keys = self.find_record_keys()?;
         let mut committed = None;
@@ -149,20 +147,7 @@ impl<'l> Opening<'l> {
         Ok(records)
     }
 
-    /// The third step: decides whether a leader resumes, and prepares the same decision of the next start.
-    fn decide_vote(&mut self, records: &Records) -> Result<(), Error> {
-        let witness = self.log.witness.as_ref();
-        let anchor = self.log.anchor_for_copy_detection();
-        let rule = self.log.resume_rule(records);
-        let evidence = Evidence::about(records, &self.stored, witness, anchor);
-        rule.decide_vote(&mut self.state, evidence)?;
-        if let Some(anchor) = anchor {
-            anchor.stamp.write(&mut self.state);
-        }
-        rule.begin_run(&mut self.state, witness)
-    }
-
-    /// The fourth step: the differences between the stored state and the new one, as one batch.
+    /// The last step: the differences between the stored state and the new one, as one batch.
     fn changes(&mut self, id: &GroupId) -> Result<Batch, Error> {
         self.add_new_layout_file();
         let Opening { stored, state, number, .. } = &*self;

@@ -29,13 +29,6 @@ pub trait Adapter: From<Group> + Send + 'static {
         None
     }
 
-    /// How many sets of voters the encoded entry has, if it changes the members. Only a Raft library whose
-    /// leaders resume has to answer.
-    #[doc(hidden)]
-    fn voter_sets(_row: &[u8]) -> Option<usize> {
-        None
-    }
-
     /// Does work that waits for the disk.
     #[doc(hidden)]
     fn run<T: Send + 'static>(
@@ -84,11 +77,23 @@ pub struct Types {
     pub wrap: fn(Record, &[u8]) -> Result<Vec<u8>, String>,
     /// The log id in an encoded entry.
     pub id_of: Decode<Value>,
-    /// An encoded vote as it was before a majority granted it. `None` if no node resumes as the leader
-    /// with this vote.
-    pub without_grant: fn(&[u8]) -> Option<Vec<u8>>,
-    /// Whether a leader waits for its own append before it sends the entries.
-    pub appends_before_sending: bool,
+    /// Whether an encoded entry changes the members.
+    pub is_membership: fn(&[u8]) -> bool,
+    /// The grant in an encoded vote. `None` if no node resumes as the leader with this vote.
+    pub grant_in: fn(&[u8]) -> Option<Grant>,
+    /// Whether this release of openraft lets a restarted leader lead on without an election.
+    pub lets_leader_resume: bool,
+    /// Whether the codec reads `Some(None)` as another value.
+    pub is_codec_lossy: bool,
+}
+
+/// What a vote says that a majority has granted.
+#[derive(Clone, Debug)]
+pub struct Grant {
+    /// The id of the elected node.
+    pub leader: Option<String>,
+    /// The encoded vote as it was before the grant.
+    pub withdrawn: Vec<u8>,
 }
 
 impl Program {

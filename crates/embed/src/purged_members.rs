@@ -12,9 +12,8 @@ use raftlog_store_core::formats::embedded::PurgedMembership;
 pub(crate) struct MembershipPlaces {
     /// The last index when the group was opened. Any entry up to it may be a membership entry.
     pub(crate) inherited: Option<LogIndex>,
-    /// The indexes of the membership entries that were appended since. A truncation may have replaced
-    /// some of them.
-    pub(crate) appended: BTreeSet<LogIndex>,
+    /// The indexes of the membership entries that were uncommitted then, or were appended since.
+    pub(crate) known: BTreeSet<LogIndex>,
 }
 
 impl MembershipPlaces {
@@ -27,7 +26,7 @@ impl MembershipPlaces {
         {
             ranges.push(inherited);
         }
-        for &index in self.appended.range(..=last) {
+        for &index in self.known.range(..=last) {
             if Some(index) > self.inherited {
                 ranges.push(IndexRange::single(index));
             }

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::builder::Settings;
 use crate::keys::Key;
 use crate::purged_members::MembershipPlaces;
-use crate::resume::MembershipChange;
+use crate::resume::Run;
 use crate::{Error, Value};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
@@ -41,12 +41,10 @@ pub(crate) struct Records {
     committed: Mutex<Option<Value>>,
     /// Whether the group's note is known to have the mark "opaque", or needs none.
     has_opaque_mark: AtomicBool,
-    pub(crate) membership_change: MembershipChange,
+    run: Mutex<Run>,
     membership_places: Mutex<MembershipPlaces>,
     /// For each stage, the newest write that has to reach it. The oldest write comes first.
     awaited_writes: Mutex<Vec<(Arc<Ticket>, Ack)>>,
-    /// The changes with which the group was opened, until they are known to be written.
-    opening: Mutex<Option<Arc<Ticket>>>,
 }
 
 fn codec_error(settings: &Settings, why: String) -> Error {
@@ -73,10 +71,9 @@ impl Records {
             keys,
             committed: Mutex::new(committed),
             has_opaque_mark: AtomicBool::new(has_opaque_mark),
-            membership_change: MembershipChange::default(),
+            run: Mutex::default(),
             membership_places: Mutex::default(),
             awaited_writes: Mutex::default(),
-            opening: Mutex::default(),
         }
     }
 
@@ -108,8 +105,8 @@ impl Records {
         self.awaited_writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn opening(&self) -> MutexGuard<'_, Option<Arc<Ticket>>> {
-        self.opening.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn run(&self) -> MutexGuard<'_, Run> {
+        self.run.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Decodes the value in the key of `record` with the program's types.

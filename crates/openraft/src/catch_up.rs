@@ -187,7 +187,7 @@ fn vote_to_save<T: Types>(wanted: Option<T::Vote>, stored: Option<T::Vote>) -> O
     if stored == wanted || T::term_of(&stored) > T::term_of(&wanted) {
         return None;
     }
-    // A crash has taken the grant, so that a leader does not resume. The next term has the same effect.
+    // The export has withdrawn the grant, so that a leader does not resume. The next term has the same effect.
     if T::without_grant(&stored).as_ref() == Some(&wanted) {
         return T::in_next_term(&wanted);
     }
@@ -196,7 +196,7 @@ fn vote_to_save<T: Types>(wanted: Option<T::Vote>, stored: Option<T::Vote>) -> O
 
 /// Whether `copy` is `original`, or what [`vote_to_save`] makes of it.
 fn is_copy_of_vote<T: Types>(original: Option<T::Vote>, copy: Option<T::Vote>) -> bool {
-    // A crash takes the grant from the vote of a FastLog, also one between two steps of a move.
+    // An export or a rollback may have withdrawn the grant.
     let without_grant = |vote: T::Vote| T::without_grant(&vote).unwrap_or(vote);
     match (original, copy) {
         (Some(original), Some(copy)) if T::term_of(&copy) > T::term_of(&original) => {

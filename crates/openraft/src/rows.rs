@@ -174,7 +174,7 @@ impl<'s, T: Calls<S>, K: Codec, S> OwnRows<'s, T, K, S> {
             written(previous.replace(submitted.ticket)).await.map_err(&not_appended)?;
             batch = next?;
         }
-        written(previous).await.and_then(|()| group.record_progress()).map_err(not_appended)?;
+        written(previous).await.map_err(not_appended)?;
         Ok(are_read_back.then_some(digest))
     }
 }
@@ -195,8 +195,6 @@ fn submit<T: Types, K: Codec>(group: &Group, own: &OwnBatch) -> Result<Submitted
     }
     let mut batch = Batch::new();
     group.append(&mut batch, rows.iter().map(|(id, row)| (id, row.to_vec())).collect())?;
-    // No node acts on a copy before it is closed, which syncs it.
-    let _must_be_durable = group.update_restart_vote(&mut batch)?;
     Ok(Submitted { ticket: group.engine().submit(batch)?, is_read_back })
 }
 

@@ -109,9 +109,8 @@ pub(crate) fn admit<T: Types, K: Codec>(
         .map_err(|why| {
             group.codec_error(&format!("entry {index} was not stored, because {why}"))
         })?;
-    if let Some(voter_sets) = T::voter_sets(&entry) {
-        let is_joint = voter_sets > 1;
-        group.note_change(index, is_joint);
+    if T::is_membership(&entry) {
+        group.note_membership(index);
     }
     Ok(entry)
 }
@@ -155,15 +154,13 @@ impl<T: Types, K: Codec> Store<T, K> {
         }
     }
 
-    /// Submits `batch`, waits until it has reached `mark`, and tells the witness. The node may then act on it.
+    /// Submits `batch`, and waits until it has reached `mark`. The node may then act on it.
     async fn write(&self, batch: Batch, mark: Ack) -> Result<Ticket, Error> {
         let ticket = self.submit(batch).await?;
         let mark = self.group.stage_to_await(mark);
         if mark > Ack::Accepted {
             ticket.reaching(mark).await?;
         }
-        self.group.await_opening().await?;
-        self.group.record_progress()?;
         Ok(ticket)
     }
 
@@ -201,10 +198,13 @@ impl<T: Types, K: Codec> Store<T, K> {
     }
 
     pub(crate) async fn save_vote(&self, vote: &T::Vote) -> Result<(), Error> {
-        let vote = self.storable(vote, vote_value::<T, K>)?;
         let mut batch = Batch::new();
-        self.group.save_vote(&mut batch, &vote)?;
+        self.add_vote(&mut batch, vote)?;
         self.write(batch, Ack::Durable).await.map(drop)
+    }
+
+    pub(crate) fn add_vote(&self, batch: &mut Batch, vote: &T::Vote) -> Result<(), Error> {
+        self.group.save_vote(batch, &self.storable(vote, vote_value::<T, K>)?)
     }
 
     pub(crate) fn committed(&self) -> Result<Option<T::LogId>, Error> {
@@ -220,8 +220,7 @@ impl<T: Types, K: Codec> Store<T, K> {
         let is_in_log = id_in_log.is_some() && id_in_log == committed;
         let mut batch = Batch::new();
         group.save_committed(&mut batch, value, is_in_log)?;
-        let needs_sync = group.update_restart_vote(&mut batch)?;
-        let mark = if needs_sync { Ack::Durable } else { group.commit_mark() };
+        let mark = group.follow_membership(&mut batch, group.commit_mark())?;
         if !batch.is_empty() {
             self.write(batch, mark).await?;
         }
@@ -237,15 +236,13 @@ impl<T: Types, K: Codec> Store<T, K> {
         let rows = self.rows_to_append(entries)?;
         let mut batch = Batch::new();
         group.append(&mut batch, rows)?;
-        let needs_sync = group.update_restart_vote(&mut batch)?;
-        let mark = if needs_sync {
-            Ack::Durable
-        } else if T::APPENDS_BEFORE_SENDING {
+        let usual_mark = if T::APPENDS_BEFORE_SENDING {
             group.append_mark()
         } else {
             // This release of openraft sends the entries at once, and learns of the write by its callback.
             Ack::Accepted
         };
+        let mark = group.follow_membership(&mut batch, usual_mark)?;
         // An empty batch is submitted too, so that callbacks run in the order of the appends.
         self.write(batch, mark).await
     }
@@ -275,11 +272,11 @@ impl<T: Types, K: Codec> Store<T, K> {
     pub(crate) async fn truncate(&self, first: u64) -> Result<(), Error> {
         let mut batch = Batch::new();
         self.group.truncate(&mut batch, LogIndex(first));
-        self.write(batch, Ack::Written).await.map(drop)
+        let mark = self.group.follow_membership(&mut batch, Ack::Written)?;
+        self.write(batch, mark).await.map(drop)
     }
 
     pub(crate) async fn purge(&self, last: &T::LogId) -> Result<(), Error> {
-        let announced = self.group.announce_purge();
         let purge_mark = self.storable(last, id_value::<T, K>)?;
         let index = purge_mark.id.index;
         // If the log lacks that entry, a snapshot was installed, and only the state machine has its membership.
@@ -292,18 +289,15 @@ impl<T: Types, K: Codec> Store<T, K> {
         }
         let mut batch = Batch::new();
         self.group.save_purged(&mut batch, &purge_mark, members)?;
-        let ticket = match announced {
-            Some(purge) => self.off_runtime(|group| group.submit_purge(batch, purge)).await?,
-            None => self.submit(batch).await?,
-        };
-        ticket.reaching(Ack::Written).await?;
+        let mark = self.group.follow_membership(&mut batch, self.group.append_mark())?;
+        self.write(batch, mark).await.map(drop)?;
         self.group.free_space()
     }
 }
 
 /// Defines the `LogStore` of one release of openraft, without the traits of openraft.
 macro_rules! log_store {
-    ($types:ident) => {
+    ($types:ident, $config:ty, $vote:ty) => {
         /// The log of one Raft group, with the types `C` in the codec `K`. Clones share the group.
         pub struct LogStore<C, K>(Store<$types<C>, K>);
 
@@ -320,6 +314,59 @@ macro_rules! log_store {
             /// options.
             pub fn builder(path: impl Into<std::path::PathBuf>) -> Builder<Self> {
                 Builder::new(path)
+            }
+
+            /// Starts openraft on this log: `log.start_raft(Raft::new, id, config, network, machine)`. It
+            /// passes the other arguments and a clone of the log to `new_raft`, and returns its result.
+            ///
+            /// The log thus learns the node's id. Before openraft 0.10.2, a restarted leader must not lead on
+            /// without an election, so the log withdraws the grant from its vote. A follower keeps the grant
+            /// for its leader, because it could otherwise depose that leader.
+            ///
+            /// With `enable_elect` or `enable_tick` off, openraft starts no election by itself. The application
+            /// must then call `trigger().elect()` for as long as the node knows no leader, even on a sole
+            /// voter. One call is not enough, because followers reject votes for one lease. A warning says so.
+            pub async fn start_raft<N, M, F: Future>(
+                &self,
+                new_raft: impl FnOnce(C::NodeId, std::sync::Arc<$config>, N, Self, M) -> F,
+                id: C::NodeId,
+                config: std::sync::Arc<$config>,
+                network: N,
+                machine: M,
+            ) -> F::Output {
+                if let Some(node_id) = crate::types::node_id_text(&id) {
+                    let elects = config.enable_elect && config.enable_tick;
+                    // If the log has failed, openraft gets that error from its first write.
+                    let _ = self.0.off_runtime(move |group| group.start_as(node_id, elects)).await;
+                }
+                new_raft(id, config, network, self.clone(), machine).await
+            }
+
+            /// Creates the group `name` together with its `vote`, as for a replica that returns to this node.
+            /// A crash leaves either no group, or the group with its vote.
+            ///
+            /// # Errors
+            /// As [`Groups::create`](crate::Groups::create).
+            pub async fn create_with_vote(
+                groups: &crate::Groups<Self>,
+                name: &str,
+                vote: &$vote,
+            ) -> Result<Self, Error> {
+                // The vote need not be `Send`, so it crosses to the other thread in bytes.
+                let encoded = K::encode(vote).map_err(|why| Error::Codec(why.to_string()))?;
+                let groups = groups.clone();
+                let name = name.to_owned();
+                let creating = $crate::threads::unblock(move || {
+                    let (store, creation) = groups.submit_create_with(&name, |store, batch| {
+                        let vote =
+                            K::decode(&encoded).map_err(|why| Error::Codec(why.to_string()))?;
+                        store.0.add_vote(batch, &vote)?;
+                        Ok(raftlog_fastlog::policy::Ack::Durable)
+                    })?;
+                    creation.wait()?;
+                    Ok(store)
+                });
+                creating.await
             }
 
             /// Makes everything that was written durable, at every level.
@@ -380,10 +427,6 @@ macro_rules! log_store {
 
             fn types() -> Option<raftlog_embed::Types> {
                 Some(crate::types::types::<$types<C>, K>())
-            }
-
-            fn voter_sets(row: &[u8]) -> Option<usize> {
-                <$types<C> as crate::types::Types>::voter_sets(&K::decode(row).ok()?)
             }
 
             fn run<T: Send + 'static>(

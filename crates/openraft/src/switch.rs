@@ -190,7 +190,8 @@ macro_rules! switch {
             /// next start finishes or repeats this.
             ///
             /// # Errors
-            /// `OwnStore` if the old store fails; otherwise as [`Builder::open`].
+            /// `OwnStore` if the old store fails; `Settings` for a codec such as `Json` without
+            /// [`Builder::allow_lossy_codec`]; otherwise as [`Builder::open`].
             async fn import_from<
                 S: RaftLogStorage<C>,
                 E: Display,
@@ -221,11 +222,12 @@ macro_rules! switch {
             /// placeholder at `old`, and the FastLog is renamed to `NAME.exported`. Does nothing if there is
             /// no FastLog, so a program may call it at every start. After a power cut, call it again.
             ///
-            /// Without an imported store, the result has only the log. A warning on standard error, or
-            /// an event with the feature `tracing`, says so.
+            /// On a node that never had an imported store, the result has only the log. A warning on
+            /// standard error, or an event with the feature `tracing`, says so.
             ///
             /// # Errors
-            /// `OwnStore` if the store fails; `Import` if it does not return what it was given.
+            /// `OwnStore` if the store fails; `Import` if it does not return what it was given, or if the
+            /// imported store is missing or damaged.
             async fn export_to<S: RaftLogStorage<C>, E: Display, F: Future<Output = Result<S, E>>>(
                 self,
                 old: impl Into<PathBuf>,

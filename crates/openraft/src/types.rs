@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::Codec;
-use raftlog_embed::{Program, Value};
+use raftlog_embed::{Grant, Program, Value};
 use raftlog_model::{Candidate, HardState, LogId, LogIndex, SharedBytes, Term};
 use raftlog_store_core::codec::{Encoding, ValueCodec};
 use raftlog_store_core::formats::embedded::{Record, sample_rows, sample_vote};
@@ -21,14 +21,18 @@ pub(crate) trait Types: 'static {
     /// Whether a leader waits for its own append before it sends the entries.
     const APPENDS_BEFORE_SENDING: bool;
 
+    /// Whether a restarted leader leads on without an election, if its vote is granted.
+    fn lets_leader_resume() -> bool;
     fn log_id_of(entry: &Self::Entry) -> Self::LogId;
-    /// How many sets of voters the entry has, if it changes the members.
-    fn voter_sets(entry: &Self::Entry) -> Option<usize>;
+    /// Whether the entry changes the members.
+    fn is_membership(entry: &Self::Entry) -> bool;
     /// The membership of the entry in JSON, if it changes the members.
     fn members_in_json(entry: &Self::Entry) -> Option<serde_json::Result<String>>;
     /// The index and the term of a log id.
     fn plain(id: &Self::LogId) -> LogId;
     fn term_of(vote: &Self::Vote) -> Term;
+    /// The node that the vote is for, as [`node_id_text`] writes it.
+    fn candidate_of(vote: &Self::Vote) -> Option<String>;
     /// The vote as it was before a majority granted it. `None` if no node resumes as the leader with it.
     fn without_grant(vote: &Self::Vote) -> Option<Self::Vote>;
     /// A vote for the same node in the next term, which no majority has granted.
@@ -123,9 +127,30 @@ pub(crate) fn types<T: Types, K: Codec>() -> raftlog_embed::Types {
             _ => encode::<K>(&Some(decode::<K, T::LogId>(bytes)?)),
         },
         id_of: |row| id_value::<T, K>(&T::log_id_of(&decode::<K, _>(row)?)),
-        without_grant: |bytes| K::encode(&T::without_grant(&K::decode(bytes).ok()?)?).ok(),
-        appends_before_sending: T::APPENDS_BEFORE_SENDING,
+        is_membership: |row| K::decode(row).is_ok_and(|entry| T::is_membership(&entry)),
+        grant_in: grant_in::<T, K>,
+        lets_leader_resume: T::lets_leader_resume(),
+        is_codec_lossy: is_lossy::<K>(),
     }
+}
+
+fn grant_in<T: Types, K: Codec>(bytes: &[u8]) -> Option<Grant> {
+    let vote = K::decode(bytes).ok()?;
+    let withdrawn = K::encode(&T::without_grant(&vote)?).ok()?;
+    Some(Grant { leader: T::candidate_of(&vote), withdrawn })
+}
+
+/// Whether the codec reads `Some(None)` as another value. It is tried, because the codec may be the program's.
+fn is_lossy<K: Codec>() -> bool {
+    let sample: Option<Option<u8>> = Some(None);
+    let decoded = K::encode(&sample).and_then(|bytes| K::decode::<Option<Option<u8>>>(&bytes));
+    decoded.is_ok_and(|decoded| decoded != sample)
+}
+
+/// A node id as the raftlog tool shows it: a number, a string without its quotes, or else JSON.
+pub(crate) fn node_id_text(id: &impl Serialize) -> Option<String> {
+    let json = serde_json::to_string(id).ok()?;
+    Some(serde_json::from_str(&json).unwrap_or(json))
 }
 
 pub(crate) fn program<T: Types, K: Codec>() -> Program {

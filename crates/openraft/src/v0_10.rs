@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::catch_up::{Calls, Ends};
 use crate::store::{Store, indexes, log_store};
 use crate::switch::switch;
-use crate::types::Types;
+use crate::types::{Types, node_id_text};
 use crate::{Builder, Codec, Error};
 use raftlog_fastlog::Ticket;
 use raftlog_fastlog::policy::Ack;
@@ -40,18 +40,9 @@ fn term_in(leader: &impl Serialize) -> Term {
     Term(in_field.or_else(|_| serde_json::from_slice(&json)).unwrap_or_default())
 }
 
-/// Whether this release lets a node resume as the leader. From 0.10.2 on it holds an election, and a
-/// follower needs its granted vote to keep the leader's lease.
-///
-/// That release also removed `RaftVote::to_owned_vote`, which identifies it at compile time. If the
-/// method exists, the call below returns a vote. Otherwise it resolves to `Removed`, and returns `()`.
-fn resumes_as_leader<C: RaftTypeConfig>(vote: &VoteOf<C>) -> bool {
-    #[allow(dead_code, reason = "only used where openraft lacks the method")]
-    trait Removed {
-        fn to_owned_vote(&self) {}
-    }
-    impl<V> Removed for &V {}
-    size_of_val(&vote.to_owned_vote()) > 0
+/// The node that a vote is for. Early alphas return it in an `Option`.
+fn node_of<C: RaftTypeConfig>(vote: &VoteOf<C>) -> Option<&C::NodeId> {
+    vote.leader_id().node_id().into()
 }
 
 /// The callback of an append. The engine calls it from its own thread, unless the feature
@@ -94,6 +85,23 @@ impl<C: RaftTypeConfig> Types for Release<C> {
 
     const APPENDS_BEFORE_SENDING: bool = false;
 
+    /// From 0.10.2 on, openraft holds an election, and a follower needs its granted vote to keep the leader's
+    /// lease.
+    ///
+    /// That release also removed `RaftVote::to_owned_vote`, which identifies it at compile time. If the
+    /// method exists, the call below returns a vote. Otherwise it resolves to `Removed`, and returns `()`.
+    fn lets_leader_resume() -> bool {
+        #[allow(dead_code, reason = "only used where openraft lacks the method")]
+        trait Removed {
+            fn to_owned_vote(&self) {}
+        }
+        impl<V> Removed for &V {}
+        fn returns_value<V, R>(_: fn(&V) -> R) -> bool {
+            size_of::<R>() > 0
+        }
+        returns_value(|vote: &VoteOf<C>| vote.to_owned_vote())
+    }
+
     fn log_id_of(entry: &C::Entry) -> LogIdOf<C> {
         entry.log_id()
     }
@@ -102,16 +110,8 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         entry.get_membership().map(|members| serde_json::to_string(&members))
     }
 
-    fn voter_sets(entry: &C::Entry) -> Option<usize> {
-        // From 0.10.2 on the members may be of any type. No leader resumes there, so any answer will do.
-        #[allow(dead_code, reason = "only used where openraft lacks the method")]
-        trait AnyMembers {
-            fn get_joint_config(&self) -> &[()] {
-                &[]
-            }
-        }
-        impl<M> AnyMembers for M {}
-        entry.get_membership().map(|members| members.get_joint_config().len())
+    fn is_membership(entry: &C::Entry) -> bool {
+        entry.get_membership().is_some()
     }
 
     fn plain(id: &LogIdOf<C>) -> LogId {
@@ -122,8 +122,12 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         Term(vote.leader_id().term().as_u64().unwrap_or_default())
     }
 
+    fn candidate_of(vote: &VoteOf<C>) -> Option<String> {
+        node_id_text(node_of::<C>(vote)?)
+    }
+
     fn without_grant(vote: &VoteOf<C>) -> Option<VoteOf<C>> {
-        let may_resume = vote.is_committed() && resumes_as_leader::<C>(vote);
+        let may_resume = vote.is_committed() && Self::lets_leader_resume();
         if !may_resume {
             return None;
         }
@@ -131,15 +135,12 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     }
 
     fn in_next_term(vote: &VoteOf<C>) -> Option<VoteOf<C>> {
-        let leader = vote.leader_id();
-        // Early alphas return the node in an `Option`.
-        let node: Option<&C::NodeId> = leader.node_id().into();
-        let next = C::LeaderId::new(leader.term().next(), node?.clone());
+        let next = C::LeaderId::new(vote.leader_id().term().next(), node_of::<C>(vote)?.clone());
         Some(VoteOf::<C>::from_leader_id(next, false))
     }
 }
 
-log_store!(Release);
+log_store!(Release, openraft10::Config, VoteOf<C>);
 switch!(Release, LogIdOf<C>);
 
 impl<C: RaftTypeConfig, K: Codec> RaftLogReader<C> for LogStore<C, K> {

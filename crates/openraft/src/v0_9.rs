@@ -15,7 +15,7 @@ use openraft::{
 use crate::catch_up::{Calls, Ends};
 use crate::store::{Store, indexes, log_store};
 use crate::switch::switch;
-use crate::types::Types;
+use crate::types::{Types, node_id_text};
 use crate::{Builder, Codec, Error};
 use raftlog_model::{GroupId, LogIndex, Term};
 
@@ -31,6 +31,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
 
     const APPENDS_BEFORE_SENDING: bool = true;
 
+    fn lets_leader_resume() -> bool {
+        true
+    }
+
     fn log_id_of(entry: &C::Entry) -> Self::LogId {
         entry.get_log_id().clone()
     }
@@ -39,8 +43,8 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         entry.get_membership().map(|members| serde_json::to_string(&members))
     }
 
-    fn voter_sets(entry: &C::Entry) -> Option<usize> {
-        entry.get_membership().map(|members| members.get_joint_config().len())
+    fn is_membership(entry: &C::Entry) -> bool {
+        entry.get_membership().is_some()
     }
 
     fn plain(id: &Self::LogId) -> raftlog_model::LogId {
@@ -49,6 +53,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
 
     fn term_of(vote: &Self::Vote) -> Term {
         Term(vote.leader_id.term)
+    }
+
+    fn candidate_of(vote: &Self::Vote) -> Option<String> {
+        node_id_text(&vote.leader_id.voted_for()?)
     }
 
     fn without_grant(vote: &Self::Vote) -> Option<Self::Vote> {
@@ -65,7 +73,7 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     }
 }
 
-log_store!(Release);
+log_store!(Release, openraft::Config, Vote<C::NodeId>);
 switch!(Release, LogId<C::NodeId>);
 
 pub(crate) type Outcome<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;

@@ -117,7 +117,8 @@ async fn write(log: &mut impl RaftLogStorage<Types>, term: u64, indexes: Range<u
 async fn move_and_roll_back(dir: &Path, store: &OwnStore) -> Result<(), Error> {
     let old = dir.join("old");
     write(&mut store.open(old.clone()).await.unwrap(), 12, 0..10).await;
-    let imported = Log::builder(dir.join("log")).import_from(&old, |path| store.open(path)).await;
+    let builder = Log::builder(dir.join("log")).allow_lossy_codec();
+    let imported = builder.import_from(&old, |path| store.open(path)).await;
     let mut log = imported.unwrap();
     write(&mut log, 21, 5..15).await;
     log.close().await.unwrap();

@@ -87,7 +87,10 @@ type Log = LogStore<Types, Json>;
 
 async fn import(builder: Builder<Log>, dir: &Path, store: OldStore) -> Result<Log, Error> {
     std::fs::write(dir.join("old"), OLD_STORE).unwrap();
-    builder.import_from(dir.join("old"), |_| async move { Ok::<_, Infallible>(store) }).await
+    builder
+        .allow_lossy_codec()
+        .import_from(dir.join("old"), |_| async move { Ok::<_, Infallible>(store) })
+        .await
 }
 
 #[tokio::test]

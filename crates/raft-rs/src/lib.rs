@@ -15,7 +15,7 @@ use std::sync::Arc;
 use protobuf::Message;
 use raft::eraftpb::{Entry, HardState, Snapshot};
 
-pub use create::CreateWithSnapshot;
+pub use create::{CreateWithHardState, CreateWithSnapshot};
 pub use raftlog_embed::{Adapter, Builder, Error, Groups, Persisting};
 use raftlog_embed::{Group, Program};
 #[doc(no_inline)]
@@ -61,6 +61,14 @@ impl LogStore {
         make: impl Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync + 'static,
     ) -> LogStore {
         LogStore { make_snapshot: Some(Arc::new(make)), ..self }
+    }
+
+    /// Like [`Builder::applied_index`], for a log that is already open. Call it before `RawNode::new`.
+    ///
+    /// # Errors
+    /// If `index` is beyond the end of the log, or the log has failed.
+    pub fn set_applied(&self, index: u64) -> Result<(), Error> {
+        self.group.raise_commit_to_applied(LogIndex(index))
     }
 
     /// Makes everything that was written durable, at every level.

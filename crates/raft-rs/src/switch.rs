@@ -429,14 +429,15 @@ fn is_compacted(store: &impl Storage) -> bool {
     store.first_index().is_ok_and(|first| first > 1)
 }
 
-/// Warns once that the snapshots of the groups `ids` have this `problem`.
-fn warn_of_snapshots(progress: &Progress, ids: &[&GroupId], problem: &str) {
-    let Some(first) = ids.first() else { return };
-    let mut subject = in_group(first, "the snapshot");
-    if ids.len() > 1 {
-        subject += &format!(" (one of {} such groups)", ids.len());
-    }
-    progress.warn(&format!("{subject} {problem}"));
+/// The error for the `store` that does not return the snapshot of the group `id`. It ends with `risk`.
+fn missing_snapshot(store: &Path, id: &GroupId, risk: &str) -> Error {
+    let what = format!(
+        "{} stays temporarily unavailable, {risk}. The node's log is unchanged. If the store is still loading \
+         the snapshot, let `open` wait for that. If it builds its snapshots on demand, add \
+         `.allow_missing_snapshot()` to the builder",
+        in_group(id, "the snapshot")
+    );
+    Error::Import { path: store.to_owned(), what }
 }
 
 /// Whether an import leaves the FastLog `copy` without a snapshot that the store has or may have, and that the
@@ -461,7 +462,6 @@ fn import<S: Storage, E: Display>(
         let mut snapshots =
             await_snapshots(&groups, &progress).map_err(failed(path, "read the snapshot"))?;
         let mut digests = BTreeMap::new();
-        let mut without_snapshot = Vec::new();
         // The copy is opened again for the comparison, so that it answers from its files.
         for &work in import.work().steps() {
             let copies = import.copies(work, &ids)?;
@@ -478,19 +478,18 @@ fn import<S: Storage, E: Display>(
                 if let Some(found) = found? {
                     return Err(import.differ(&in_group(id, &found)));
                 }
-                if may_lack_snapshot(copy, snapshot)? {
-                    without_snapshot.push(id);
+                if !import.allows_missing_snapshot() && may_lack_snapshot(copy, snapshot)? {
+                    if *snapshot != OwnSnapshot::Unavailable {
+                        return Err(import.differ(&in_group(id, "the snapshot")));
+                    }
+                    let risk =
+                        "and the log is compacted, so the node would start without its state";
+                    return Err(missing_snapshot(path, id, risk));
                 }
             }
             // This is the only sync of the copied data, and the copy must not be published without it.
             copies.into_iter().next().map(LogStore::close).transpose()?;
         }
-        // A store that builds its snapshots on demand looks the same, so this is no refusal.
-        let problem = "was temporarily unavailable or is not in the FastLog, and the log is \
-            compacted. If the application rebuilds its state from that snapshot, roll back with \
-            `export_to`, and let `open` wait until the store has loaded it. If it builds snapshots \
-            on demand, use `with_snapshots`";
-        warn_of_snapshots(&progress, &without_snapshot, problem);
     }
     import.finish()
 }
@@ -510,20 +509,17 @@ fn compare_export<S: Storage>(
     }
     let snapshots =
         await_snapshots(&expected, progress).map_err(failed(path, "read the snapshot"))?;
-    let mut unchecked = Vec::new();
     for (((id, log), (store, has_snapshot)), snapshot) in groups.iter().zip(expected).zip(snapshots)
     {
         progress.begin(Work::Compare, id);
         if let Some(found) = difference(log, (store, path), &snapshot, None, progress)? {
             return Err(export.differ(&in_group(id, &found)));
         }
-        if has_snapshot && snapshot == OwnSnapshot::Unavailable {
-            unchecked.push(id);
+        if has_snapshot && snapshot == OwnSnapshot::Unavailable && !export.allows_missing_snapshot()
+        {
+            return Err(missing_snapshot(path, id, "so the export cannot check that it was saved"));
         }
     }
-    let problem = "was not compared, because the store reports it as temporarily unavailable. \
-        Keep the exported FastLog until the application has started with its state";
-    warn_of_snapshots(progress, &unchecked, problem);
     Ok(())
 }
 
@@ -602,11 +598,12 @@ pub trait Switch {
     /// placeholder at `old`, and the FastLog is renamed to `NAME.exported`. Does nothing if there is
     /// no FastLog, so a program may call it at every start. After a power cut, call it again.
     ///
-    /// Without an imported store, the result has only the log. A warning on standard error, or
-    /// an event with the feature `tracing`, says so.
+    /// On a node that never had an imported store, the result has only the log. A warning on standard
+    /// error, or an event with the feature `tracing`, says so.
     ///
     /// # Errors
-    /// `OwnStore` if the store fails; `Import` if it does not return what it was given.
+    /// `OwnStore` if the store fails; `Import` if it does not return what it was given, or if the imported
+    /// store is missing or damaged.
     fn export_to<S: WritableStorage, E: Display>(
         self,
         old: impl Into<PathBuf>,

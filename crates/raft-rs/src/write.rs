@@ -101,7 +101,11 @@ impl LogStore {
 
     /// Returns the stage that the batch must reach. A new term or vote needs a sync. By default, a commit
     /// index does not.
-    fn add_hard_state(&self, batch: &mut Batch, hard_state: &HardState) -> Result<Ack, Error> {
+    pub(crate) fn add_hard_state(
+        &self,
+        batch: &mut Batch,
+        hard_state: &HardState,
+    ) -> Result<Ack, Error> {
         let old = self.group.state().hard;
         let new = raft_hard_state(hard_state.term, hard_state.vote, Some(hard_state.commit));
         let has_new_vote = old.term != new.term || old.vote != new.vote;

@@ -306,16 +306,6 @@ pub struct Metadata {
     pub identity: (u64, u64),
 }
 
-/// What a file keeps when it is written or renamed, and what no copy of it gets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
-pub struct Birth {
-    /// The inode, which a later file may get again.
-    pub inode: u64,
-    /// The creation time in nanoseconds since 1970, if the file system records it.
-    pub unix_ns: Option<u64>,
-}
-
 /// Whether a running process has locked a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockState {
@@ -520,40 +510,12 @@ pub trait Fs: Vfs {
     fn move_up(&self, _path: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
-    /// Tells the file at `path` from its copies. `None` if that is not possible.
-    #[doc(hidden)]
-    fn birth(&self, _path: &Path) -> Option<Birth> {
-        None
-    }
-    /// Opens or creates the memo of the log `uid`, which is now in `dir`. `None` if the system has no
-    /// place for one.
-    #[doc(hidden)]
-    fn memo_of_log(&self, _dir: &Path, _uid: u128) -> Option<Box<dyn Memo>> {
-        None
-    }
     /// What `dir` really contains, if a [revealing](graft::Graft::revealing) graft shows another
     /// directory in its place.
     #[doc(hidden)]
     fn covered(&self, _dir: &Path) -> Option<graft::Covered> {
         None
     }
-    /// A released name. A path does not identify a log, so there is no memo for it.
-    #[doc(hidden)]
-    fn memo(&self, _dir: &Path) -> Option<Box<dyn Memo>> {
-        None
-    }
-}
-
-/// Numbers in the machine's memory. They outlive a process, but not a reboot, and whatever happens to
-/// a disk leaves them alone. They may be gone at any time, but never have an older value.
-#[doc(hidden)]
-pub trait Memo: Send + Sync {
-    /// What `slot` was last given, or zeros.
-    fn read(&self, slot: u64) -> [u64; 4];
-    /// Replaces a slot. Never waits for a disk.
-    fn write(&self, slot: u64, numbers: [u64; 4]) -> io::Result<()>;
-    /// Gives the memory back.
-    fn remove(&self) -> io::Result<()>;
 }
 
 /// Creates the directory `dir` and its missing ancestors, and makes each new name durable.

@@ -15,8 +15,6 @@ mod linux;
 mod linux_locks;
 mod lock;
 mod machine;
-#[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
-mod memo;
 mod open_files;
 mod pause;
 mod pipe;
@@ -41,8 +39,8 @@ use rustix::fs::{
 use rustix::io::Errno;
 
 use crate::{
-    Birth, Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir,
-    OpenMode, Owner, PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory, parent_of,
+    Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode,
+    Owner, PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory, parent_of,
 };
 use walkdir::WalkDir;
 
@@ -217,13 +215,6 @@ impl Fs for OsFs {
             || found.is_dir() && found.dev() != fs::metadata(dir.join(".."))?.dev())
     }
 
-    fn birth(&self, path: &Path) -> Option<Birth> {
-        let inode = fs::metadata(path).ok()?.ino();
-        let unix_ns = system::creation_time(path).and_then(|time| time.as_nanos().try_into().ok());
-        // Some file systems report 0 for a time that they do not record.
-        Some(Birth { inode, unix_ns: unix_ns.filter(|unix_ns| *unix_ns > 0) })
-    }
-
     fn scratch_file(&self, dir: &Path) -> io::Result<Box<dyn VfsFile>> {
         Ok(Box::new(file::OsFile::scratch(dir)?))
     }
@@ -304,11 +295,6 @@ impl Fs for OsFs {
 
     fn writer_of_any(&self, paths: &[PathBuf]) -> Option<(PathBuf, Holder)> {
         open_files::writer_of_any(paths)
-    }
-
-    #[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
-    fn memo_of_log(&self, dir: &Path, uid: u128) -> Option<Box<dyn crate::Memo>> {
-        Some(Box::new(memo::OsMemo::open(dir, uid)?))
     }
 
     fn deleted_file(&self, path: &Path) -> Option<(Holder, PathBuf)> {

@@ -4,14 +4,13 @@
 use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
-use crate::purge_rounds::PurgeRounds;
 use crate::purged_members::MembershipPlaces;
 use crate::records::{Readability, Records};
 use crate::resume::ResumeRule;
 use crate::{Error, Group, Persisting, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
-use raftlog_model::{IoError, LogId, LogIndex, LogState};
+use raftlog_model::{LogId, LogIndex, LogState};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{GroupLayout, PurgedMembership, Record, is_new_group};
 
@@ -51,20 +50,6 @@ impl Group {
         Ok(self.add_awaited_write(self.engine().submit_held(batch)?, mark))
     }
 
-    /// Keeps the `changes` with which the group was opened, for [`Group::await_opening`].
-    pub(crate) fn keep_opening(&self, changes: Ticket) {
-        *self.records.opening() = Some(Arc::new(changes));
-    }
-
-    /// Waits until the changes with which the group was opened are written. They include the restart vote,
-    /// so a leader must call this before it sends entries that are not written yet.
-    pub async fn await_opening(&self) -> Result<(), Error> {
-        let Some(changes) = self.records.opening().clone() else { return Ok(()) };
-        changes.reaching(Ack::Written).await?;
-        *self.records.opening() = None;
-        Ok(())
-    }
-
     /// Adds a write to those of this group that must each reach a stage, and returns them all.
     pub(crate) fn add_awaited_write(&self, ticket: Ticket, mark: Ack) -> Persisting {
         let mark = self.stage_to_await(mark);
@@ -81,38 +66,25 @@ impl Group {
         Persisting { writes: self.records.awaited_writes().clone() }
     }
 
-    /// `None` if the log has a single group.
-    pub(crate) fn purge_rounds(&self) -> Option<&Arc<PurgeRounds>> {
-        if self.log.is_shared() { Some(&self.log.purge_rounds) } else { None }
-    }
-
     /// Says that the entry `index`, which is about to be appended, changes the members.
-    pub fn note_change(&self, index: LogIndex, is_joint: bool) {
-        self.records.membership_change.appending(index, is_joint);
-        self.membership_places().appended.insert(index);
+    pub fn note_membership(&self, index: LogIndex) {
+        self.membership_places().known.insert(index);
     }
 
     pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {
         self.records.membership_places()
     }
 
-    fn resume_rule(&self) -> ResumeRule<'_> {
+    pub(super) fn resume_rule(&self) -> Option<ResumeRule<'_>> {
         self.log.resume_rule(&self.records)
     }
 
-    /// Must be called for each batch with entries or a commit index, before it is submitted. Returns whether the
-    /// batch must be durable before the node acts on it, because the leader would resume after any crash.
-    pub fn update_restart_vote(&self, batch: &mut Batch) -> Result<bool, Error> {
-        self.resume_rule().update_restart_vote(batch, &mut self.known_state()?)
-    }
-
-    /// Tells the witness how far the group has got. Must be called after each write, before the node acts on
-    /// that write. Never waits for the disk.
-    pub fn record_progress(&self) -> Result<(), Error> {
-        let Some(witness) = &self.log.witness else { return Ok(()) };
-        let recorded = witness.record_progress(self.number, &self.known_state()?);
-        recorded.map_err(|error| IoError::new("write the shared memory of", self.path(), error))?;
-        Ok(())
+    /// Must be called for each batch that changes the entries or the commit index, before it is submitted.
+    /// Returns the stage that the batch must reach: the `usual` one, unless the members are changing.
+    pub fn follow_membership(&self, batch: &mut Batch, usual: Ack) -> Result<Ack, Error> {
+        let Some(rule) = self.resume_rule() else { return Ok(usual) };
+        let needs_sync = rule.update_restart_vote(batch)?;
+        Ok(if needs_sync { Ack::Durable } else { usual })
     }
 
     /// Appends entries that the program has encoded.
@@ -160,7 +132,12 @@ impl Group {
     pub fn value(&self, record: Record) -> Result<Option<Value>, Error> {
         let state = self.known_state()?;
         match record {
-            Record::Committed => Ok(self.records.committed().clone()),
+            Record::Vote => self.resume_rule().map_or(Ok(None), |rule| rule.vote(&state)),
+            Record::Committed => {
+                // `Raft::new` always reads this. An application often reads the vote before it starts.
+                self.warn_of_missing_id();
+                Ok(self.records.committed().clone())
+            }
             _ => self.records.read(&self.log.settings, &state, record),
         }
     }
@@ -172,7 +149,8 @@ impl Group {
         let of_vote = Records::hard_state(self.layout(), &stored, vote);
         batch.term_and_vote(self.number, of_vote.term, of_vote.vote)?;
         self.write_record(batch, &mut state, Record::Vote, vote)?;
-        self.resume_rule().write_restart_vote(batch, &mut state)
+        self.records.run().is_grant_withdrawn = false;
+        self.resume_rule().map_or(Ok(()), |rule| rule.write_restart_vote(batch, &mut state))
     }
 
     /// Replaces the committed entry. `is_in_log` says whether the log has this very entry. A snapshot can
@@ -191,14 +169,14 @@ impl Group {
         if can_be_stored && index != state.hard.commit {
             batch.commit_index(self.number, index);
         }
-        self.records.membership_change.committing_through(index);
 
         // Usually the index is enough, which saves a sync: the next start takes the log id from the entry. That
         // fails for a purged entry, and for an index that has fallen, because the key would then be ahead of
         // it. And if the leader resumes after a rollback, the old store needs the whole id.
-        let must_resume = self.resume_rule().must_resume_as_leader();
+        let is_changing_members = self.resume_rule().is_some_and(ResumeRule::is_changing_members);
+        let is_synced_anyway = is_changing_members || self.log.settings.syncs_commits;
         let has_fallen = index < state.hard.commit;
-        let needs_key = is_purged || (is_in_log && (must_resume || has_fallen));
+        let needs_key = is_purged || (is_in_log && (is_synced_anyway || has_fallen));
         if needs_key {
             self.write_committed_key(batch, &mut state, committed.as_ref())?;
         }
@@ -236,10 +214,9 @@ impl Group {
             return Ok(());
         }
         self.compact(batch, last.id)?;
-        self.records.membership_change.purging_through(last_index);
         self.write_record(batch, &mut state, Record::Purged, last)?;
         self.keep_purged_commit(batch, &mut state, last_index)?;
-        self.membership_places().appended.retain(|index| *index > last_index);
+        self.membership_places().known.retain(|index| *index > last_index);
         self.keep_purged_membership(batch, &state, members)
     }
 

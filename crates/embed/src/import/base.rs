@@ -6,12 +6,18 @@ use std::path::{Path, PathBuf};
 use crate::builder::Settings;
 use crate::import::files::{Files, IMPORTED, OldLog};
 use crate::import::own_store::{check_places, has_imported_groups, state_machine_of};
+use crate::import::pages::refuse_damaged_redb;
 use crate::import::{ensure_placeholder, warn};
 use crate::log::Log;
 use crate::{Error, node_record};
+use raftlog_store_core::formats::embedded::GroupLayout;
 use raftlog_store_core::formats::redb::other_tables::{Seed, Whereabouts, whereabouts};
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::placeholder::Placeholder;
+use raftlog_vfs::FileKind;
+
+/// How the operator accepts the loss of an imported store.
+const ONLY_THE_LOG: &str = "To export only the log, and lose the other tables and keys, put an empty file in the store's place";
 
 /// The store from which an export starts.
 pub(super) enum Base {
@@ -21,13 +27,11 @@ pub(super) enum Base {
     Shared(PathBuf),
     /// A new redb file with the keys that a conversion has put into the FastLog.
     Keys(Seed),
-    /// A new store, because this imported store no longer exists.
-    Missing(PathBuf),
     /// A new store of another kind, because the program cannot open the imported redb file.
     Unreadable { imported: PathBuf, why: String },
     /// A new store, because this imported store could bring back a group that was removed.
     OtherGroups(PathBuf),
-    /// A new store, because the FastLog has all that the old log had.
+    /// A new store, because the FastLog has all that the old log had, or the operator wants only the log.
     Unneeded,
     /// A new store, because nothing shows that the node has ever had one.
     New,
@@ -41,6 +45,9 @@ impl Base {
         let shared = shared_store(log, old)?;
         ensure_placeholder(settings, old)?;
         if let Some(path) = shared {
+            let remedy =
+                "Put an intact copy of the state machine's store at this path, and export again";
+            refuse_damaged_redb(settings, &path, remedy)?;
             return Ok(Base::Shared(path));
         }
         Base::without_shared_store(log, old)
@@ -53,22 +60,28 @@ impl Base {
         let node = node_record::read(settings, log.engine());
         let path = node.base.clone().unwrap_or_else(|| with_suffix(old, IMPORTED));
         // With an empty file, the operator accepts that only the log is exported.
-        if files.exists(&path)? && files.old_log(&path)? == OldLog::Missing {
-            return Ok(Base::Missing(path));
+        let found = settings.fs.metadata(&path);
+        if found.is_ok_and(|found| found.kind == FileKind::File && found.size_bytes == 0) {
+            return Ok(Base::Unneeded);
         }
         let has_imported_store = node.base.is_some() && files.old_log(&path)? == OldLog::Present;
         if has_imported_store && has_imported_groups(log) {
+            let remedy =
+                format!("Put an intact copy at this path, and export again. {ONLY_THE_LOG}");
+            refuse_damaged_redb(settings, &path, &remedy)?;
             return Ok(Base::Imported(path));
         }
-        if node.needs_base() {
-            let obstacle = if has_imported_store {
-                "but it may also have a group that was removed since. Roll back with the raftlog tool"
-            } else {
-                "but it is missing. Put it back, and export again"
-            };
+        if has_imported_store && node.needs_base() {
             let what = format!(
-                "this imported store has tables or keys that the FastLog lacks, {obstacle}. To export \
-                 only the log and lose them, put an empty file in its place"
+                "this imported store has tables or keys that the FastLog lacks, but it may also have a \
+                 group that was removed since. Roll back with the raftlog tool. {ONLY_THE_LOG}"
+            );
+            return Err(Error::Import { path, what });
+        }
+        if !has_imported_store && (node.needs_base() || has_had_imported_store(log, old)) {
+            let what = format!(
+                "this imported store is missing, and the export takes the application's other tables and \
+                 keys from it. Put it back, and export again. {ONLY_THE_LOG}"
             );
             return Err(Error::Import { path, what });
         }
@@ -80,8 +93,6 @@ impl Base {
             Base::Keys(seed)
         } else if has_imported_store {
             Base::OtherGroups(path)
-        } else if node.base.is_some() {
-            Base::Missing(path)
         } else if is_converted && !has_left_tables {
             Base::Unneeded
         } else {
@@ -93,7 +104,6 @@ impl Base {
     /// Says what the store at `old` may lack after an export of `log` from this base.
     pub(super) fn warn_of_gaps(&self, old: &Path, log: &Log) {
         let cause = match self {
-            Base::Missing(path) => format!("the imported store {} is missing", path.display()),
             Base::Unreadable { why, .. } => format!("the imported store cannot be opened: {why}"),
             Base::OtherGroups(path) => format!(
                 "the imported store {} is not used, because it may have a group that was removed",
@@ -143,6 +153,13 @@ fn shared_store(log: &Log, old: &Path) -> Result<Option<PathBuf>, Error> {
         }
         None => Ok(None),
     }
+}
+
+/// Whether `import_from` has kept a store. `import_redb` keeps one too, but that has nothing of its own.
+fn has_had_imported_store(log: &Log, old: &Path) -> bool {
+    let mut groups = node_record::groups_of(log.engine());
+    placeholder_names_store(&log.settings, old)
+        || groups.any(|(.., state)| GroupLayout::imported_groups(&state).is_some())
 }
 
 /// Whether the placeholder at `old` says which store was imported.

@@ -22,7 +22,7 @@ const LOCKED_MAX: usize = 64;
 const SEARCHED_MAX: usize = 4;
 /// How long to wait for a lock. A thread of the store, or a child process that is just starting, may
 /// still hold it shortly after the close.
-const PATIENCE: Duration = Duration::from_secs(2);
+pub(super) const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The files of a store, with their paths inside it. A store that is a file has the empty path.
 pub(super) type Listing = Vec<(PathBuf, Metadata)>;
@@ -44,6 +44,11 @@ fn list(files: Files<'_>, store: &Path) -> Result<Listing, Error> {
     all.retain(|(_, found)| found.kind == FileKind::File);
     let inside = |path: &Path| path.strip_prefix(store).unwrap_or(path).to_owned();
     Ok(all.into_iter().map(|(path, found)| (inside(&path), found)).collect())
+}
+
+/// The paths of all files of a store.
+pub(super) fn paths_in(files: Files<'_>, store: &Path) -> Result<Vec<PathBuf>, Error> {
+    Ok(busiest(store, &list(files, store)?).collect())
 }
 
 /// The paths of the files, first those that a running store locks or writes.

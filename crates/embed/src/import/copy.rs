@@ -290,7 +290,7 @@ impl<'s> Source<'s> {
         for record in self.settings.program.records() {
             let expected = old.layout.whole_record(&old.state, record);
             let found = copy.layout.record(&copy.state, record, &lookup).map_err(Error::Codec)?;
-            // After a crash, a rollback writes the restart vote in place of the stored vote.
+            // A rollback writes the restart vote in place of the stored vote.
             let is_restart_vote = record == Record::Vote
                 && RestartVote::of(&copy.state).is_some_and(|restart| {
                     restart.belongs_to(found.as_deref()) && Some(&*restart.vote) == expected

@@ -11,7 +11,7 @@ use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::builder::{Settings, normalised};
+use crate::builder::{Purpose, Settings, normalised};
 use crate::import::base::{Base, advice_for_keys, placeholder_names_store};
 use crate::import::closed::{ClosedStore, Listing};
 use crate::import::files::{EXPORTED, Files, OldLog, failed};
@@ -71,10 +71,7 @@ impl<A: Adapter> Export<A> {
         let (work, base) = match &log {
             None => (Work::Nothing, None),
             Some(_) if files.old_log(&old)? == OldLog::Present => (Work::Compare, None),
-            Some(log) => {
-                log.detect_copy();
-                (Work::Copy, Some(Base::find(log, &old)?))
-            }
+            Some(log) => (Work::Copy, Some(Base::find(log, &old)?)),
         };
         let store = if work == Work::Copy { with_suffix(&old, EXPORTING) } else { old.clone() };
         Ok(Export {
@@ -137,7 +134,7 @@ impl<A: Adapter> Export<A> {
             Some(Base::Imported(imported) | Base::Unreadable { imported, .. }) => {
                 *why += &format!(
                     ". The export starts from a copy of {}; to export only the log, move that store out \
-                     of the directory",
+                     of the directory, and put an empty file in its place",
                     imported.display()
                 );
             }
@@ -191,6 +188,11 @@ impl<A: Adapter> Export<A> {
         self.work
     }
 
+    /// See [`Builder::allow_missing_snapshot`].
+    pub fn allows_missing_snapshot(&self) -> bool {
+        self.settings.allows_missing_snapshot
+    }
+
     /// Starts to measure the progress of that work.
     pub fn progress(&self) -> Progress {
         Progress::new(&self.settings.clock, &self.old)
@@ -224,8 +226,8 @@ impl<A: Adapter> Export<A> {
         );
         if let Some(Base::Imported(base)) = &self.base {
             what += &format!(
-                ". Only if {} is not an earlier state of this log, move it out of the directory; \
-                 the export then lacks its other keys and tables",
+                ". Only if {} is not an earlier state of this log, move it out of the directory, and \
+                 put an empty file in its place; the export then lacks its other keys and tables",
                 base.display()
             );
         }
@@ -330,7 +332,7 @@ fn open_fastlog(settings: &Settings, old: &Path) -> Result<Option<Arc<Log>>, Err
         return Ok(None);
     }
     require_renamable(settings)?;
-    let log = settings.clone().open_for_copy()?;
+    let log = settings.clone().open_for_copy(Purpose::Export)?;
     let node = node_record::read(settings, log.engine());
     node_record::refuse_linked_copy(settings, &node)?;
     if files.exists(old)? {

@@ -20,6 +20,7 @@ pub(crate) mod files;
 mod from_redb;
 mod old_group;
 pub(crate) mod own_store;
+mod pages;
 mod placeholders;
 mod progress;
 mod redb_log;
@@ -31,6 +32,7 @@ use crate::builder::Settings;
 use crate::import::files::{Files, IMPORTED, OldLog};
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::io::strict_reads::with_strict_reads;
+use raftlog_vfs::parent_of;
 
 pub use digest::RowDigest;
 pub use export::Export;
@@ -109,14 +111,24 @@ pub(crate) fn ensure_placeholder(settings: &Settings, old: &Path) -> Result<(), 
     }
 }
 
+/// The step that replaces the redb log at `old` with a placeholder, and keeps the FastLog beside it.
+pub(crate) fn upgrade_step(old: &Path) -> String {
+    format!(
+        "run `raftlog migrate {} --to fastlog --in-place`, with `--other-tables-to FILE` if the state \
+         machine is in the old log's file",
+        parent_of(old).display()
+    )
+}
+
 /// The error for an old and a new log that both exist and differ.
 fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
     let what = format!(
         "expected one log, but found a second log at {}, and they differ in {difference}. Verify \
          their directory with the raftlog tool to see which log has writes that the other lacks, \
          before you move either of them away. If raftlog cannot read one, compare the term and the \
-         last entry of each",
-        new.display()
+         last entry of each. If the node has run on the FastLog beside a redb log, {}",
+        new.display(),
+        upgrade_step(old)
     );
     Error::Import { path: old.to_owned(), what }
 }
@@ -125,7 +137,7 @@ fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
 pub(crate) fn warn(path: &Path, what: &str) {
     #[cfg(feature = "tracing")]
     tracing::warn!("{}: {what}", path.display());
-    // This happens once in the life of a node, and a closed stream must not stop the node.
+    // A closed stream must not stop the node.
     #[cfg(not(feature = "tracing"))]
     let _ = std::io::Write::write_all(
         &mut std::io::stderr(),

@@ -8,9 +8,10 @@ use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::builder::{Settings, normalised};
+use crate::builder::{Purpose, Settings, normalised};
 use crate::import::closed::ClosedStore;
 use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
+use crate::import::pages::refuse_damaged_redb;
 use crate::import::redb_log::never_cancel;
 use crate::import::{Progress, destinations, two_logs};
 use crate::log::Log;
@@ -102,6 +103,24 @@ pub(super) fn has_imported_groups(log: &Log) -> bool {
     let counts = Vec::from_iter(states.filter_map(|state| GroupLayout::imported_groups(&state)));
     // Each imported group notes how many were imported, so that many groups must still have the note.
     engine.group(&GroupId::Unnamed).is_some() || counts.first() == Some(&counts.len())
+}
+
+/// Refuses a codec that could change what a command means. A later append cannot be refused instead, because
+/// openraft would stop on every node that gets the command. The files play no part, so that the author sees
+/// this error at the first test, and not on some nodes of a cluster.
+fn refuse_lossy_codec(settings: &Settings) -> Result<(), Error> {
+    let is_lossy = settings.types.is_some_and(|types| types.is_codec_lossy);
+    if !is_lossy || settings.allows_lossy_codec {
+        return Ok(());
+    }
+    Err(Error::Settings(format!(
+        "{}: the codec {} reads `Some(None)` as `None`, so this node could apply a command differently \
+         from the nodes on the old store. If the old store has this codec too, add `.allow_lossy_codec()` \
+         to the builder. If not, import with the codec of the old store. A node that already runs on this \
+         codec keeps it, and needs that call too",
+        settings.path.display(),
+        settings.program.name
+    )))
 }
 
 /// Refuses `other_tables_to` after an import without it, because the state machine would start empty.
@@ -214,6 +233,7 @@ impl<A: Adapter> Import<A> {
             Settings { old_log: Some(old.clone()), has_own_store: true, ..builder.settings };
         // Wrong settings are refused before an import begins.
         settings.new_group()?;
+        refuse_lossy_codec(&settings)?;
         let files = Files(&settings.fs);
         let lock = lock_for_import(&settings, &old)?;
         let mut work = Work::Nothing;
@@ -221,6 +241,9 @@ impl<A: Adapter> Import<A> {
         // Another process may have imported the log before this process got the lock.
         if lock.is_some() && files.old_log(&old)? == OldLog::Present {
             state = destination_of_old_store(&settings, &old)?;
+            let remedy = "The file is unchanged. Verify it with the raftlog tool, which says how to repair \
+                the node";
+            refuse_damaged_redb(&settings, &old, remedy)?;
             for path in destinations(&settings) {
                 files.discard(&with_suffix(path, IMPORTING))?;
             }
@@ -233,6 +256,11 @@ impl<A: Adapter> Import<A> {
     /// What is left to do.
     pub fn work(&self) -> Work {
         self.work
+    }
+
+    /// See [`Builder::allow_missing_snapshot`].
+    pub fn allows_missing_snapshot(&self) -> bool {
+        self.settings.allows_missing_snapshot
     }
 
     /// Starts to measure the progress of that work.
@@ -257,11 +285,8 @@ impl<A: Adapter> Import<A> {
             settings.is_unfinished_copy = true;
             settings.options.level = Some(Durability::Low);
             settings.options.follow_load = true;
-        } else if self.work == Work::Copy {
-            // A log records its level, and the node must not inherit the level of the previous step.
-            settings.options.level.get_or_insert(Durability::High);
         }
-        let log = settings.open_for_copy()?;
+        let log = settings.open_for_copy(Purpose::Import)?;
         if self.work == Work::Copy {
             log.keep_record(node_record::for_import(
                 &self.settings,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::import::{Work, warn};
+use crate::import::Work;
 use raftlog_model::GroupId;
 use raftlog_vfs::Clock;
 
@@ -44,11 +44,6 @@ impl Progress {
     /// Gives the old store time to finish work of its own.
     pub fn pause(&self, duration: Duration) {
         self.clock.sleep(duration);
-    }
-
-    /// Tells the operator something about the old store that does not stop the move.
-    pub fn warn(&self, what: &str) {
-        warn(&self.path, what);
     }
 
     /// Says that the pass has reached `index`, and will end at `last_index`.

@@ -1,22 +1,18 @@
-//! Refuses to start a node on files that do not belong together: the log of another node, a log that
-//! is out of date, the wrong store of the state machine, or none.
+//! Refuses to start a node on files that do not belong together: the log of another node, a usable old
+//! log, the wrong store of the state machine, or none.
 
 use std::path::Path;
 
 use crate::Error;
 use crate::builder::Settings;
 use crate::import::files::Files;
-use crate::import::warn;
+use crate::import::{upgrade_step, warn};
 use crate::node_record::groups_of;
 use raftlog_fastlog::FastLog;
-use raftlog_model::{Entry, GroupId, IndexRange, LogIndex};
-use raftlog_store_core::api::{LogSource, RedbSchema};
-use raftlog_store_core::app_files::{
-    AppFiles, StateStore, continues_state, has_later_vote, has_moved_on, purged_up_to,
-};
-use raftlog_store_core::formats::embedded::{StoreKind, last_index};
-use raftlog_store_core::formats::redb::RedbStore;
+use raftlog_store_core::app_files::{AppFiles, StateStore, continues_state, purged_up_to};
+use raftlog_store_core::formats::embedded::StoreKind;
 use raftlog_store_core::io::paths::{absolute, is_same_place};
+use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::parent_of;
 
 /// Runs every check of this module. `files` are the node's files as the FastLog records them.
@@ -29,7 +25,7 @@ pub(super) fn check_start(
     if let Some(old_log) = &settings.old_log {
         files.refuse_other_node(settings.fs.as_ref(), old_log)?;
     }
-    refuse_outdated_log(settings, engine, files)?;
+    refuse_usable_old_log(settings, files)?;
     refuse_other_state(settings, engine, files)?;
     refuse_lost_state(settings, engine, files)
 }
@@ -44,68 +40,27 @@ pub(crate) fn refuse_linked_copy(settings: &Settings, files: &AppFiles) -> Resul
     Ok(())
 }
 
-/// Refuses a FastLog if the node has continued on its redb log after the conversion. This concerns
-/// only a redb log that no placeholder has replaced, because an import compares the two logs itself.
-fn refuse_outdated_log(
-    settings: &Settings,
-    engine: &FastLog,
-    files: &AppFiles,
-) -> Result<(), Error> {
+/// Refuses a FastLog whose old log is still beside it. The old application could start on that log at any
+/// time, without the later writes and votes.
+fn refuse_usable_old_log(settings: &Settings, files: &AppFiles) -> Result<(), Error> {
     let fs = settings.fs.as_ref();
     let Some(old_log) = &files.old_log else { return Ok(()) };
     // A conversion into another directory may be a trial, which is meant to fall behind.
     let is_beside = is_same_place(fs, parent_of(old_log), parent_of(&settings.path));
-    if !is_beside || files.placeholder.is_some() {
+    if !is_beside || Placeholder::at(fs, old_log).is_some() {
         return Ok(());
     }
-    let Ok(old) = RedbStore::open(fs, old_log, &RedbSchema::default(), None) else { return Ok(()) };
-    let is_converted = files.record.as_ref().is_some_and(|record| record.is_converted);
-    let mut lacks_vote = false;
-    for (id, number, state) in groups_of(engine) {
-        let Ok(old_state) = old.state(&id) else { continue };
-        lacks_vote |= is_converted && has_later_vote(&old_state, &state);
-        let is_unchanged_since_conversion = has_moved_on(&old_state, &state) == Some(false);
-        if is_unchanged_since_conversion {
-            continue;
-        }
-        let Some(old_end) = last_index(&old_state) else { continue };
-        let old_entry = entry_at(&old, &id, old_end);
-        let new_entry = engine.read(number, old_end)?;
-        let has_old_end = match (old_entry, new_entry) {
-            (Some(old), Some(new)) => {
-                old.term == new.term && old.payload_bytes() == new.payload_bytes()
-            }
-            _ => last_index(&state) == Some(old_end),
-        };
-        let is_behind = Some(old_end) > last_index(&state);
-        // A difference counts only after a recorded conversion, because a node of an earlier release
-        // may have run beside an abandoned log for a long time.
-        let has_diverged = is_converted && !has_old_end;
-        if is_behind || has_diverged {
-            return Err(outdated(settings, old_log, "entries"));
-        }
+    if !Files(&settings.fs).holds_data(old_log)? {
+        return Ok(());
     }
-    if lacks_vote {
-        return Err(outdated(settings, old_log, "a term or a vote"));
-    }
-    Ok(())
-}
-
-fn outdated(settings: &Settings, old_log: &Path, missing: &str) -> Error {
     let what = format!(
-        "expected the node's current log, but {} has {missing} that it lacks. Verify their \
-         directory with the raftlog tool to see whether this FastLog also has writes of its own, \
-         before you move either log away",
-        old_log.display()
+        "expected a placeholder at {}, but the old application could still start on that path, and vote \
+         twice. To retire the old log and keep this FastLog, {}. For a trial, move this FastLog to \
+         another directory",
+        old_log.display(),
+        upgrade_step(old_log)
     );
-    Error::refused(&settings.path, what)
-}
-
-/// The entry at `index`, if the redb log has it and it is readable.
-fn entry_at(store: &RedbStore, group: &GroupId, index: LogIndex) -> Option<Entry> {
-    let mut entries = store.entries(group, IndexRange::single(index)).ok()?;
-    let located = entries.next()?.ok()?;
-    Some(located.entry)
+    Err(Error::refused(&settings.path, what))
 }
 
 /// Refuses the store that the application declares for its state machine, if the recorded store

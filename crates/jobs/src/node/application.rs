@@ -1,5 +1,5 @@
-//! What a comparison needs to know about the nodes of an application on openraft or raft-rs. Their logs record
-//! no node id, may lack the members, and may differ in their encoding.
+//! What a comparison needs to know about the nodes of an application on openraft or raft-rs. Their logs may
+//! lack the node's id and the members, and may differ in their encoding.
 
 mod names;
 mod placement;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::{EntryKind, IndexRange, Order};
 use crate::node::election::Given;
 use crate::node::{Log, Membership, NodeState};
-use crate::store::embedded::{EntryForm, Marks};
+use crate::store::embedded::{EntryForm, Marks, recorded_node_id};
 use crate::store::servers::Recovers;
 use crate::store::{Format, Recognised};
 
@@ -22,7 +22,7 @@ pub(crate) use placement::{contradicts_ids, contradicts_names, is_sharded};
 /// The facts about an application's node that its entries do not show.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Application {
-    /// The text of its file `node-id`.
+    /// The id that its log records, or else the text of its file `node-id`.
     pub stated_id: Option<String>,
     /// The encodings of its entries. Null stands for a log that has several.
     encodings: BTreeSet<Option<String>>,
@@ -36,6 +36,17 @@ pub(crate) fn is_embedded(log: &Recognised) -> bool {
         && log.server().is_none_or(|server| server.operation.recovers == Recovers::Unknown)
 }
 
+/// The id that the application has stated for its node. A node with another id in each group has none.
+pub(super) fn stated_id(description: &Recognised, logs: &[Log]) -> Option<String> {
+    let mut recorded =
+        BTreeSet::from_iter(logs.iter().filter_map(|log| recorded_node_id(&log.state)));
+    match recorded.len() {
+        0 => description.stated_id().map(str::to_owned),
+        1 => recorded.pop_first(),
+        _ => None,
+    }
+}
+
 impl Application {
     /// `None` for a server, also if its log was converted.
     pub(super) fn of(description: &Recognised, logs: &[Log]) -> Option<Application> {
@@ -47,7 +58,7 @@ impl Application {
         let forms =
             Vec::from_iter(with_entries.map(|log| EntryForm::of(&log.state).unwrap_or_default()));
         Some(Application {
-            stated_id: description.stated_id().map(str::to_owned),
+            stated_id: stated_id(description, logs),
             shows_kinds: forms.iter().all(|form| form.shows_kinds),
             encodings: forms.into_iter().map(|form| form.name).collect(),
         })

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::model::{Candidate, EntryKind, Server, Vote};
-use crate::node::{Log, Membership, NodeState};
+use crate::node::{Log, Membership, NodeState, application};
 use crate::store::embedded::Marks;
 use crate::store::raft_engine::{is_peer, peer_address};
 use crate::store::servers::owner_of_keys;
@@ -37,9 +37,9 @@ pub enum Evidence {
 }
 
 impl Identity {
-    pub(super) fn of_id_file(id: String) -> Identity {
+    pub(super) fn stated(id: String) -> Identity {
         Identity {
-            why: format!("node {id}: recorded in its node-id file"),
+            why: format!("node {id}: recorded in its log or its node-id file"),
             id,
             evidence: Evidence::Files,
         }
@@ -98,10 +98,10 @@ pub(super) fn find(description: &Recognised, logs: &[Log]) -> (Option<Identity>,
         return (proven(id, &format!("recorded in {}", source.unwrap_or_default())), None);
     }
     let mut servers = logs.iter().flat_map(Log::memberships).flat_map(|members| members.servers);
-    if let Some(id) = description.stated_id()
+    if let Some(id) = application::stated_id(description, logs)
         && let Some(member) = servers.find(|server| server.id == id)
     {
-        return (Some(Identity::of_id_file(member.id)), None);
+        return (Some(Identity::stated(member.id)), None);
     }
     let Some(dir) = description.data_dir.as_deref() else {
         return (None, None);

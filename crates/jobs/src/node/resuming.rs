@@ -1,8 +1,9 @@
 //! Recognises nodes that may continue as the leader without an election.
 //!
 //! Before 0.10.2, a node of openraft *resumes* if its stored vote is granted and names the node itself. On an
-//! old copy of its log, it then gives new entries the ids of entries that it has already sent. The files show
-//! neither the release of openraft nor the node's own id, and followers store the same vote as their leader.
+//! old copy of its log, it then gives new entries the ids of entries that it has already sent. The adapter
+//! prevents that, except during a change of members. A redb log shows neither the release of openraft nor the
+//! node's own id, and followers store the same vote as their leader.
 
 use std::collections::BTreeSet;
 use std::fmt;

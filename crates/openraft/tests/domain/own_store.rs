@@ -11,7 +11,7 @@ use raftlog_vfs::Vfs;
 use raftlog_vfs::sim::{Choice, ImageNo, ImageSampling, Profile, SimClock, SimFs};
 
 use crate::plain::{Contents, Keys, Shared, bytes_of};
-use crate::releases::{AnyProgram, At, Call, Log, Node, v0_9};
+use crate::releases::{AnyProgram, At, Call, Log, Mode, Node, v0_9};
 use crate::story::{ALL, NAMES, Raft};
 
 type Program = v0_9::Program<crate::id_u64::Old, Postcard>;
@@ -25,7 +25,7 @@ pub fn node_on(fs: &SimFs, state: Option<&str>) -> Node {
         dir: "/".into(),
         keys,
         state: state.map(Into::into),
-        mode: Default::default(),
+        mode: Mode { node: Some(0), ..Mode::default() },
     }
 }
 
@@ -38,7 +38,7 @@ fn write(log: &mut dyn Log, raft: &mut Raft) -> Contents {
     log.read(ALL).0
 }
 
-/// A crash may take from the vote that a majority has granted it, and nothing else.
+/// A start or an export may take the grant from the vote, and nothing else.
 fn without_grant(mut contents: Contents) -> Contents {
     contents.vote.as_mut().and_then(Vec::pop);
     contents
@@ -71,7 +71,7 @@ fn at_every_cut(
             }
         }
     }
-    assert!(counts.iter().all(|count| *count > 2), "{counts:?}");
+    assert!(counts.iter().all(|count| *count > 1), "{counts:?}");
 }
 
 #[test]
@@ -173,6 +173,8 @@ fn an_export_replaces_the_old_log_in_the_store_of_the_state_machine() {
             let old = write(own().as_mut(), &mut raft);
             let mut log = program.import(&node).unwrap();
             (0..seed).flat_map(|_| raft.next()).for_each(|call| log.call(&call));
+            // A follower keeps its vote, whatever the old store has.
+            log.call(&Call::Vote(At { term: 9000, node: 1, index: 0 }, true));
             let expected = log.read(ALL);
             drop(log);
             program.export(&node).unwrap();

@@ -55,6 +55,8 @@ pub trait Log {
 pub struct Mode {
     pub level: Option<raftlog_openraft::Durability>,
     pub syncs_commits: bool,
+    /// The number of the node whose id the program passes to `start_raft`, if it makes that call.
+    pub node: Option<usize>,
 }
 
 /// Where a node keeps its logs.
@@ -83,7 +85,8 @@ impl Node {
         let clock = self.clock.clone().unwrap_or(Arc::new(OsClock));
         let mut builder = Builder::new(self.log())
             .on(Arc::clone(&self.fs), clock)
-            .redb_tables("raft_log", "raft_meta");
+            .redb_tables("raft_log", "raft_meta")
+            .allow_lossy_codec();
         for (record, name) in RECORDS.into_iter().zip(self.keys.names) {
             let key_of = if self.keys.are_options {
                 Builder::redb_optional_key_of
@@ -109,6 +112,8 @@ impl Node {
 pub trait AnyProgram {
     /// Whether a restarted leader goes on without an election.
     fn resumes(&self) -> bool;
+    /// Whether every fifth entry changes the members.
+    fn has_memberships(&self) -> bool;
     fn plain(&self, contents: Arc<Shared>) -> Box<dyn Log>;
     fn import_redb(&self, node: &Node) -> Result<Box<dyn Log>, Error>;
     fn import(&self, node: &Node) -> Result<Box<dyn Log>, Error>;
@@ -208,7 +213,19 @@ macro_rules! program {
             }
         }
 
+        fn started<C: $($bounds)*, K: Codec>(log: LogStore<C, K>, node: &Node) -> Box<dyn Log> {
+            if let Some(number) = node.mode.node {
+                let new_raft = |_, _, (), _, ()| async {};
+                block_on(sendable(log.start_raft(new_raft, C::NodeId::nth(number), Arc::default(), (), ())));
+            }
+            Box::new(Driven::<_, C, K>(log, PhantomData))
+        }
+
         impl<C: $($bounds)*, K: Codec> AnyProgram for Program<C, K> {
+            fn has_memberships(&self) -> bool {
+                K::encode(&entry::<C>(At::default(), 0)).is_ok()
+            }
+
             fn resumes(&self) -> bool {
                 RESUMES
             }
@@ -219,13 +236,13 @@ macro_rules! program {
 
             fn import_redb(&self, node: &Node) -> Result<Box<dyn Log>, Error> {
                 let log = block_on(node.builder::<LogStore<C, K>>().import_redb(node.old()).open())?;
-                Ok(Box::new(Driven::<_, C, K>(log, PhantomData)))
+                Ok(started(log, node))
             }
 
             fn import(&self, node: &Node) -> Result<Box<dyn Log>, Error> {
                 let open = |path| std::future::ready(Shared::open(&node.fs, path).map(|file| Plain::<C, K>(file, PhantomData)));
                 let log = block_on(sendable(node.builder::<LogStore<C, K>>().import_from(node.old(), open)))?;
-                Ok(Box::new(Driven::<_, C, K>(log, PhantomData)))
+                Ok(started(log, node))
             }
 
             fn export(&self, node: &Node) -> Result<(), Error> {

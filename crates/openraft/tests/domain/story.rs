@@ -15,7 +15,7 @@ use raftlog_vfs::os::{OsClock, OsFs};
 
 use crate::ids::NODES;
 use crate::plain::{Contents, Keys, Shared};
-use crate::releases::{AnyProgram, At, Call, Log, Node};
+use crate::releases::{AnyProgram, At, Call, Log, Mode, Node};
 
 pub const ALL: std::ops::Range<u64> = 0..u64::MAX;
 pub const NAMES: [[&str; 3]; 3] = [
@@ -31,8 +31,6 @@ pub struct Raft {
     log: BTreeMap<u64, At>,
     committed: Option<At>,
     purged: Option<At>,
-    /// The log may sync each commit index until it reaches this one.
-    syncs_until: Option<u64>,
 }
 
 impl Raft {
@@ -43,7 +41,6 @@ impl Raft {
             log: BTreeMap::new(),
             committed: None,
             purged: None,
-            syncs_until: None,
         }
     }
 
@@ -81,7 +78,6 @@ impl Raft {
             2..=4 => {
                 let Some(at) = self.pick(self.committed, self.last()) else { return Vec::new() };
                 self.committed = Some(at);
-                self.syncs_until.take_if(|until| *until <= at.index);
                 vec![Call::Commit(at)]
             }
             5 => {
@@ -100,16 +96,16 @@ impl Raft {
                     .map(|index| At { index, ..self.vote.0 })
                     .collect();
                 self.log.extend(new.iter().map(|at| (at.index, *at)));
-                let change = new.iter().map(|at| at.index).rfind(|index| index % 5 == 0);
-                self.syncs_until = self.syncs_until.max(change);
                 vec![Call::Append(new)]
             }
         }
     }
 
-    /// Whether the node may have committed entries whose commit index a power cut has taken.
-    fn may_have_committed_more(&self) -> bool {
-        self.vote.1 && self.last() != self.committed && self.syncs_until.is_none()
+    /// Whether an uncommitted entry changes the members. Without a commit index, only the last entry counts.
+    fn is_changing_members(&self) -> bool {
+        let Some(last) = self.log.keys().next_back() else { return false };
+        let first = self.committed.map_or(*last, |committed| committed.index + 1);
+        self.log.range(first..).any(|(index, _)| index % 5 == 0)
     }
 }
 
@@ -153,16 +149,26 @@ impl Story<'_> {
             .unwrap();
     }
 
-    /// After a crash, the vote is no longer granted if the leader could miss something otherwise.
-    fn after_crash(&mut self, is_unchanged: bool) {
-        let resumes = is_unchanged && self.program.resumes();
-        assert!(!(resumes && self.raft.may_have_committed_more()), "a leader would resume");
-        if !is_unchanged {
-            self.raft.vote.1 = false;
-            // The store of the model would refuse a lower vote.
-            self.expected.lock().vote = None;
-            self.plain.call(&Call::Vote(self.raft.vote.0, false));
+    /// Whether a start must take the grant from the vote.
+    fn must_withdraw(&self) -> bool {
+        let (vote, is_granted) = self.raft.vote;
+        let may_be_leader = self.node.mode.node.is_none_or(|node| node == vote.node);
+        let is_changing = self.program.has_memberships() && self.raft.is_changing_members();
+        self.program.resumes() && is_granted && may_be_leader && !is_changing
+    }
+
+    fn withdraw(&mut self) {
+        self.raft.vote.1 = false;
+        // The store of the model would refuse a lower vote.
+        self.expected.lock().vote = None;
+        self.plain.call(&Call::Vote(self.raft.vote.0, false));
+    }
+
+    fn start_from_redb(&mut self) -> Box<dyn Log> {
+        if self.must_withdraw() {
+            self.withdraw();
         }
+        self.program.import_redb(&self.node).unwrap()
     }
 
     fn verify(&self) {
@@ -189,13 +195,17 @@ impl Story<'_> {
         converted.unwrap_or_else(|error| panic!("{error}: {error:?}"));
         fs::remove_dir_all(self.node.log()).unwrap();
         let found = Contents::of_redb(&self.node.old(), keys);
-        if has_crashed {
-            self.after_crash(found.vote == self.in_redb().vote);
+        let keeps_grant = found.vote == self.in_redb().vote;
+        // raftlog cannot write the newest commit index in types that it does not read.
+        let lacks_commit = has_crashed && found.committed != self.in_redb().committed;
+        // A running node that has no commit index yet counts its first membership as a change.
+        let may_keep_grant = self.raft.committed.is_none() && keeps_grant;
+        if (self.must_withdraw() && !may_keep_grant) || (lacks_commit && !keeps_grant) {
+            self.withdraw();
         }
         let expected = self.in_redb();
-        // raftlog cannot write the newest commit index in types that it does not read.
-        if has_crashed && found.committed != expected.committed {
-            assert!(!(self.raft.vote.1 && self.program.resumes()), "a leader would resume");
+        if lacks_commit {
+            assert!(!self.must_withdraw(), "a leader would resume");
             assert_eq!(Contents { committed: expected.committed.clone(), ..found }, expected);
             return expected.write_redb(&self.node.old(), keys);
         }
@@ -211,33 +221,31 @@ impl Story<'_> {
             drop(log)
         }
         self.verify();
-        let mut log = match way / 2 {
-            0 => self.program.import_redb(&self.node).unwrap(),
+        match way / 2 {
+            0 => self.start_from_redb(),
             1 => {
                 self.through_redb(has_crashed);
-                return self.program.import_redb(&self.node).unwrap();
+                self.start_from_redb()
             }
-            _ => {
-                self.program.export(&self.node).unwrap();
-                let own = Shared::open(&self.node.fs, self.node.old()).unwrap();
-                let exported = self.program.plain(own).read(ALL);
-                let mut log = self.program.import(&self.node).unwrap();
-                assert_eq!(log.read(ALL), exported);
-                log
-            }
-        };
-        if has_crashed {
-            let found = log.read(ALL).0.vote;
-            let is_exported = way / 2 == 2;
-            let is_granted_in_store = self.raft.vote.1 && self.raft.vote == self.imported_vote;
-            let is_unchanged = found == self.expected.lock().vote;
-            self.after_crash(is_unchanged);
+            _ => self.through_own_store(),
+        }
+    }
+
+    fn through_own_store(&mut self) -> Box<dyn Log> {
+        self.program.export(&self.node).unwrap();
+        let own = Shared::open(&self.node.fs, self.node.old()).unwrap();
+        let exported = self.program.plain(own).read(ALL);
+        if self.must_withdraw() {
+            let is_granted_in_store = self.raft.vote == self.imported_vote;
+            self.withdraw();
             // An export may not take the grant from a stored vote, so it goes on to the next term.
-            if is_exported && is_granted_in_store && found != self.expected.lock().vote {
+            if is_granted_in_store && exported.0.vote != self.expected.lock().vote {
                 self.raft.vote.0.term += 1;
                 self.plain.call(&Call::Vote(self.raft.vote.0, false));
             }
         }
+        let mut log = self.program.import(&self.node).unwrap();
+        assert_eq!(log.read(ALL), exported);
         log
     }
 
@@ -249,12 +257,11 @@ impl Story<'_> {
                 .for_each(|call| self.plain.call(&call));
             self.in_redb().write_redb(&self.node.old(), self.node.keys);
         }
-        let mut log = self.program.import_redb(&self.node).unwrap();
         self.imported_vote = self.raft.vote;
+        let mut log = self.start_from_redb();
         let mut ways = [0, 1, 2, 3, 4, 5];
         random.shuffle(&mut ways);
         for way in ways {
-            self.raft.syncs_until = self.raft.last().map(|last| last.index);
             for call in (0..random.u8(2..14)).flat_map(|_| self.raft.next()).collect::<Vec<_>>() {
                 self.plain.call(&call);
                 log.call(&call);
@@ -288,7 +295,10 @@ pub fn run(program: &dyn AnyProgram, name: &str) {
             dir: dir.path().to_owned(),
             keys,
             state: None,
-            mode: Default::default(),
+            mode: Mode {
+                node: random.choice([None, Some(0), Some(1)]).unwrap(),
+                ..Mode::default()
+            },
         };
         let expected = Arc::<Shared>::default();
         let plain = program.plain(Arc::clone(&expected));

@@ -7,6 +7,7 @@
 
 mod earlier;
 mod old_state;
+mod pages;
 mod relocation;
 mod state;
 mod succession;
@@ -15,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, RedbFormat, RedbSchema, Store, StoreError};
 use crate::app_files::relocation::Relocation;
-use crate::formats::embedded::{AnchorStamp, NodeRecord};
+use crate::formats::embedded::NodeRecord;
 use crate::formats::redb::RedbStore;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{RedbFile, Whereabouts, has_other_tables};
@@ -26,6 +27,7 @@ use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 
 pub use old_state::{OldState, Resemblance, group_pattern_in, schema_of_source};
+pub use pages::check_redb_pages;
 pub use state::{
     SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb,
     kind_of_store, purged_up_to, states_of, why_outdated,
@@ -66,8 +68,6 @@ pub struct AppFiles {
     pub is_detached: bool,
     /// Whether an adapter has opened the FastLog.
     pub was_opened: bool,
-    /// Whether the FastLog is known to consist of the very files that an adapter has opened last.
-    pub is_no_copy: bool,
     /// `None` if the paths are inferred.
     pub record: Option<NodeRecord>,
 }
@@ -87,7 +87,6 @@ impl AppFiles {
     /// for the node, or else the FastLog itself.
     pub fn read(fs: &dyn Fs, group: &LogState, fastlog: &Path, node: &Path) -> AppFiles {
         let note = RedbNote::read(&group.note);
-        let is_copy = AnchorStamp::of(fs, fastlog).and_then(|stamp| stamp.is_copy_for(group));
         let mut files = AppFiles {
             fastlog: fastlog.to_owned(),
             old_log: None,
@@ -98,7 +97,6 @@ impl AppFiles {
             is_beside_original: false,
             is_detached: node == fastlog,
             was_opened: note.opaque.is_some(),
-            is_no_copy: is_copy == Some(false),
             record: note.node.clone(),
         };
         match &note.node {

@@ -14,8 +14,8 @@ use std::sync::{Arc, OnceLock};
 use raftlog_model::IoError;
 use raftlog_vfs::graft::Covered;
 use raftlog_vfs::{
-    Birth, Fs, Held, Holder, LockError, LockMode, LockState, Memo, Metadata, OpenDir, OpenMode,
-    Owner, Vfs, VfsFile, Writers,
+    Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode, Owner, Vfs,
+    VfsFile, Writers,
 };
 
 /// Wraps `fs` for one conversion. A job that works around damage, such as a repair, must not use it.
@@ -166,7 +166,5 @@ impl Fs for StrictFs {
         scratch_file(dir: &Path) -> io::Result<Box<dyn VfsFile>>;
         is_mount_point(dir: &Path) -> io::Result<bool>;
         covered(dir: &Path) -> Option<Covered>;
-        birth(path: &Path) -> Option<Birth>;
-        memo_of_log(dir: &Path, uid: u128) -> Option<Box<dyn Memo>>;
     }
 }

@@ -54,11 +54,6 @@ pub(super) fn is_mount_root(_dir: &Path) -> bool {
     false
 }
 
-pub(super) fn creation_time(path: &Path) -> Option<std::time::Duration> {
-    let created = std::fs::metadata(path).ok()?.created().ok()?;
-    created.duration_since(std::time::UNIX_EPOCH).ok()
-}
-
 pub(super) fn sync_file_system(_dir: &Path) -> io::Result<()> {
     rustix::fs::sync();
     Ok(())

@@ -45,16 +45,6 @@ pub(super) fn is_mount_root(dir: &Path) -> bool {
     found.is_ok_and(|it| it.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
 }
 
-/// The time since 1970. With musl, the standard library does not read it.
-pub(super) fn creation_time(path: &Path) -> Option<std::time::Duration> {
-    let found = statx(CWD, path, AtFlags::empty(), StatxFlags::BTIME).ok()?;
-    if found.stx_mask & StatxFlags::BTIME.bits() == 0 {
-        return None;
-    }
-    let seconds = found.stx_btime.tv_sec.try_into().ok()?;
-    Some(std::time::Duration::new(seconds, found.stx_btime.tv_nsec))
-}
-
 pub(super) fn sync_file_system(dir: &Path) -> io::Result<()> {
     Ok(rustix::fs::syncfs(File::open(dir)?)?)
 }

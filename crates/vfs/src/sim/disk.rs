@@ -141,8 +141,6 @@ pub struct Disk {
     pub(super) name_events: Vec<NameEvent>,
     pub(super) next_change: ChangeNo,
     pub(super) next_call: CallNo,
-    /// The slots of each log's memo. No image of a power cut has them.
-    pub(super) memos: BTreeMap<(u128, u64), [u64; 4]>,
 }
 
 impl Disk {
@@ -155,7 +153,6 @@ impl Disk {
             name_events: Vec::new(),
             next_change: ChangeNo(0),
             next_call: CallNo(0),
-            memos: BTreeMap::new(),
         }
     }
 

@@ -13,7 +13,7 @@ use super::profile::Profile;
 use super::trace::{Moment, Operation, TracedCall};
 use crate::locks::Locks;
 use crate::{
-    Fs, Held, LockError, LockMode, LockState, Memo, Metadata, OpenDir, OpenMode, Vfs, VfsFile,
+    Fs, Held, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode, Vfs, VfsFile,
     append_components, check_same_directory,
 };
 
@@ -417,32 +417,7 @@ impl VfsFile for SimFile {
     }
 }
 
-struct SimMemo {
-    fs: SimFs,
-    uid: u128,
-}
-
-impl Memo for SimMemo {
-    fn read(&self, slot: u64) -> [u64; 4] {
-        self.fs.state().disk.memos.get(&(self.uid, slot)).copied().unwrap_or_default()
-    }
-
-    fn write(&self, slot: u64, numbers: [u64; 4]) -> io::Result<()> {
-        self.fs.state().disk.memos.insert((self.uid, slot), numbers);
-        Ok(())
-    }
-
-    fn remove(&self) -> io::Result<()> {
-        self.fs.state().disk.memos.retain(|(uid, _), _| *uid != self.uid);
-        Ok(())
-    }
-}
-
 impl Fs for SimFs {
-    fn memo_of_log(&self, _dir: &Path, uid: u128) -> Option<Box<dyn Memo>> {
-        Some(Box::new(SimMemo { fs: self.clone(), uid }))
-    }
-
     fn as_vfs(&self) -> &dyn Vfs {
         self
     }

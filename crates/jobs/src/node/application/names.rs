@@ -1,4 +1,4 @@
-//! Decides which member each node of an application is: by its file `node-id`, or else by its own name.
+//! Decides which member each node of an application is: by the id that it states, or else by its own name.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -59,7 +59,7 @@ pub(crate) fn identify(nodes: &mut [NamedNode<'_>]) {
         let is_sole_member =
             |log: &Log| log.membership.as_ref().is_some_and(|own| own.servers.len() == 1);
         if let Some(id) = stated {
-            node.state.identity = Some(Identity::of_id_file(id));
+            node.state.identity = Some(Identity::stated(id));
         } else if node.state.identity.is_some()
             && node.state.logs.iter().all(is_sole_member)
             && (named.is_empty() || members.len() == 1)

@@ -2,7 +2,7 @@
 //! encoding or a layout, and in redb or FastLog.
 
 use crate::codec::ValueCodec;
-use crate::formats::embedded::{GroupLayout, Record, RestartVote};
+use crate::formats::embedded::{GroupLayout, Record, RestartVote, recorded_node_id};
 use crate::formats::redb::described::RecordedLayout;
 use raftlog_model::{LogIndex, LogState, StableValue};
 
@@ -79,15 +79,17 @@ impl<'s> Marks<'s> {
         self.library() == Some(RustLibrary::Openraft)
             && self.state.hard.term.is_some()
             && self.is_vote_granted() != Some(false)
-            && !self.loses_grant_at_start()
+            && !self.adapter_prevents_resuming()
     }
 
-    /// Whether an adapter has left a vote without the grant for the start after a crash.
-    fn loses_grant_at_start(&self) -> bool {
+    /// Whether an adapter has recorded that the next start, or a rollback, holds an election.
+    fn adapter_prevents_resuming(&self) -> bool {
         let Encoding::Named(layout) = &self.encoding else { return false };
-        let Some(restart) = RestartVote::of(self.state) else { return false };
-        restart.belongs_to(layout.whole_record(self.state, Record::Vote))
-            && restart.vote != restart.granted
+        let Some(restart) = RestartVote::of(self.state) else {
+            // An adapter that knows the node's id writes a restart vote for every node that could resume.
+            return recorded_node_id(self.state).is_some();
+        };
+        restart.belongs_to(layout.whole_record(self.state, Record::Vote)) && !restart.keeps_grant()
     }
 
     /// The last entry that is recorded as purged, or as part of a snapshot.

@@ -7,7 +7,6 @@
 //! `restart` holds the vote for a start after a crash, and `way_back` shows a whole
 //! FastLog as the program would hold it in redb.
 
-mod anchor_stamp;
 mod confirmed_marks;
 mod empty_tables;
 mod forecast;
@@ -32,7 +31,6 @@ mod way_back;
 #[doc(hidden)]
 pub use crate::formats::redb::note::KeyNote;
 #[doc(hidden)]
-pub use anchor_stamp::{AnchorStamp, has_copied_times};
 #[doc(hidden)]
 pub use confirmed_marks::ConfirmedMarks;
 #[doc(hidden)]
@@ -61,7 +59,7 @@ pub use records::fold_records;
 #[doc(hidden)]
 pub use records::{record_departure, state_after_truncation};
 #[doc(hidden)]
-pub use restart::RestartVote;
+pub use restart::{RestartVote, record_node_id, recorded_node_id};
 pub(crate) use rows::entry_at;
 pub use rows::sample_rows;
 #[doc(hidden)]

@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
-use crate::formats::embedded::{
-    AnchorStamp, MarkExample, NodeRecord, PurgedMembership, RedbPlace, RollbackGap,
-};
+use crate::formats::embedded::{MarkExample, NodeRecord, PurgedMembership, RedbPlace, RollbackGap};
 use crate::formats::redb::described::{Obstacle, RecordedLayout};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
@@ -62,9 +60,9 @@ pub struct RedbNote {
     /// If the group was imported through the program's own store: the number of groups in that store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub imported_groups: Option<usize>,
-    /// A random number for the run of the program that has the group open.
+    /// The id with which openraft was last started on this group, if the application has given it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub run: Option<u64>,
+    pub node_id: Option<String>,
     /// The first and the last index when the log left a file with other keys or tables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_with: Option<(u64, u64)>,
@@ -121,9 +119,6 @@ pub struct RedbNote {
     /// The last index that the group had in the old log. If that log ends elsewhere, it was used since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_end: Option<u64>,
-    /// The anchor file with which the application has last opened the group.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub anchor: Option<AnchorStamp>,
     /// Only the adapter for openraft writes this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub purged_membership: Option<PurgedMembership>,
@@ -202,12 +197,11 @@ impl RedbNote {
         self.tables_unknown = false;
         self.split_tables.clear();
         self.split_was_empty = false;
-        self.run = None;
+        self.node_id = None;
         self.seen.clear();
         self.imported_groups = None;
         self.node = None;
         self.source_end = None;
-        self.anchor = None;
         self.split_snapshots.clear();
         self.purged_membership = None;
         self = self.with_facts_of(RedbNote::default());

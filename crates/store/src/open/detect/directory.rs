@@ -181,7 +181,7 @@ pub(super) fn detect_directory(
     let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
     description.in_other_formats = in_other_formats;
-    description.may_be_copy = identified.is_some_and(|log| log.may_be_copy);
+    description.may_be_copy = identified.is_some_and(|log| log.may_be_copy());
     if !options.alone
         && description.server_place.is_none()
         && let Some(folder) = description.copy_folder(fs, path)

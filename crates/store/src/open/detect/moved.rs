@@ -52,26 +52,22 @@ pub(super) struct Identified {
     placeholder: PathBuf,
     /// Where the placeholder leads, if the FastLog was moved since the last start.
     moved_from: Option<PathBuf>,
-    /// Whether the FastLog may be an older copy of one that is lost.
-    pub(super) may_be_copy: bool,
 }
 
 impl Identified {
+    /// Whether the FastLog may be an older copy of one that is lost.
+    pub(super) fn may_be_copy(&self) -> bool {
+        self.moved_from.is_some()
+    }
+
     /// The finding for a FastLog that is not where its placeholder leads.
     pub(super) fn finding(&self) -> Option<Finding> {
         let old_path = self.moved_from.as_ref()?.display();
-        let start = "start the application with the new path, which updates the placeholder";
-        let (found, severity, step) = if self.may_be_copy {
-            let found =
-                format!("this FastLog was moved or copied from {old_path}, which is missing");
-            let step = format!("If the node has not run since this log was copied, {start}");
-            (found, Severity::Warning, step)
-        } else {
-            let found = format!("this FastLog was moved from {old_path}");
-            (found, Severity::Info, format!("To complete the move, {start}"))
-        };
-        let remedy = Remedy::from(Procedure::sentence("find-log", Loss::Nothing, &step));
-        Some(leftover(&self.fastlog, 0, &found).as_severity(severity).with_remedy(remedy))
+        let found = format!("this FastLog was moved or copied from {old_path}, which is missing");
+        let step = "If the node has not run since this log was moved or copied, start the application \
+            with the new path, which updates the placeholder";
+        let remedy = Remedy::from(Procedure::sentence("find-log", Loss::Nothing, step));
+        Some(leftover(&self.fastlog, 0, &found).as_severity(Severity::Warning).with_remedy(remedy))
     }
 }
 
@@ -133,7 +129,6 @@ fn follow(
         fastlog: fastlog.to_owned(),
         placeholder: placeholder.to_owned(),
         moved_from: None,
-        may_be_copy: false,
     };
     let found = Placeholder::at(fs, placeholder);
     if let Some(owner) = found.as_ref().and_then(|found| found.original(fs)) {
@@ -148,7 +143,6 @@ fn follow(
         return Ok(Identified {
             fastlog: moved.fastlog,
             moved_from: Some(fastlog.to_owned()),
-            may_be_copy: !moved.is_no_copy,
             ..identified
         });
     }

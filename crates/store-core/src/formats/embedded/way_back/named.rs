@@ -50,12 +50,9 @@ impl GroupLayout {
             };
         }
         stable.remove(RestartVote::KEY);
-        // Where the commit index cannot be written, the one in the key may be old.
-        let lacks_commit = self.codec() == ValueCodec::Raw || self.has_foreign_records(state);
         let vote_key = self.key(state, Record::Vote);
         if let Some(restart) = RestartVote::of(state)
             && restart.belongs_to(stable.get(&vote_key).map(|vote| &*vote.bytes))
-            && (lacks_commit || restart.is_needed(state))
         {
             stable.insert(vote_key, StableValue::bytes(&restart.vote));
         }
