@@ -87,7 +87,7 @@ impl<K: Codec> Application for OnOpenraft<K> {
         block_on(async {
             let start = Instant::now();
             let builder = LogStore::<Types, K>::builder(fastlog_of(path));
-            let log = builder.import_from(path, open::<K>).await?;
+            let log = builder.allow_lossy_codec().import_from(path, open::<K>).await?;
             let time = start.elapsed();
             log.close().await?;
             Ok(time)

@@ -59,6 +59,7 @@ fn goes_there_and_back<K: Codec>() {
         state.stable
     );
     drop(log);
+    super::set_aside(dir.path(), "log.redb");
     let mut store = block_on(LogStore::<Types, K>::open(dir.path().join("again"))).unwrap();
     assert_eq!(Contents::of_store(&mut store), expected);
 }
@@ -99,6 +100,7 @@ fn a_converted_log_opens_although_another_table_has_a_field_for_its_purge_mark()
     let records = [("raft_vote", vec![("vote", openraft_vote(3, 1))]), ("raft_state", state)];
     write_redb(&dir.path().join("log.redb"), &[("raft_logs", openraft_json(1))], &records);
     assert_eq!(raftlog_in(dir.path(), &["migrate", "log.redb", "log", "--to", "fastlog"]).0, 0);
+    super::set_aside(dir.path(), "log.redb");
     let mut store = block_on(LogStore::<Types, Json>::open(dir.path().join("log"))).unwrap();
     let contents = Contents::of_store(&mut store);
     assert_eq!((contents.entries.len(), contents.purged), (1, None));

@@ -183,7 +183,9 @@ impl<K: Codec> Node<K> {
     fn import(&self) -> Result<LogStore<Types, K>, Error> {
         block_on(self.open(self.case.path("old"))).unwrap();
         let builder = LogStore::<Types, K>::builder(self.case.path("log"));
-        block_on(builder.import_from(self.case.path("old"), |path| self.open(path)))
+        block_on(
+            builder.allow_lossy_codec().import_from(self.case.path("old"), |path| self.open(path)),
+        )
     }
 
     fn export(&self) -> Result<(), Error> {

@@ -26,8 +26,9 @@ fn whole_entries_that_a_program_appended_go_back() {
     go_back(dir.path(), LOG, "log.redb", &[]);
     let found = Contents::of_redb::<Postcard>(&dir.path().join("log.redb"), "log_entries", "meta");
     assert_eq!((found.entries.len(), found.committed), (65, Some(log_id(3, 1, 181))));
+    super::set_aside(dir.path(), "log.redb");
     let mut store = block_on(LogStore::<Types, Postcard>::open(dir.path().join(LOG))).unwrap();
-    assert_eq!(Contents::of_store(&mut store), found.in_copy());
+    assert_eq!(Contents::of_store(&mut store), found);
 }
 
 #[test]
@@ -100,8 +101,9 @@ fn a_log_with_its_vote_only_in_a_key_is_sound_and_opens() {
     go_back(dir.path(), LOG, "log.redb", &["--to-redb-schema", "tatara"]);
     let found = Contents::of_redb::<Json>(&dir.path().join("log.redb"), "raft_log", "raft_meta");
     assert_eq!((found.committed, found.purged), (Some(log_id(1, 1, 39)), Some(log_id(1, 1, 24))));
+    super::set_aside(dir.path(), "log.redb");
     let mut store = block_on(LogStore::<Types, Json>::open(dir.path().join(LOG))).unwrap();
-    assert_eq!(Contents::of_store(&mut store), found.in_copy());
+    assert_eq!(Contents::of_store(&mut store), found);
 }
 
 #[test]

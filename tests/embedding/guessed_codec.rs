@@ -78,6 +78,7 @@ fn a_codec_that_cannot_read_one_entry_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     write_redb::<Postcard>(&dir.path().join("raft.redb"), 200);
     let log = migrate(&dir.path().join("raft.redb"), dir.path().join("log"), "fastlog", &[]);
+    super::set_aside(dir.path(), "raft.redb");
     let other = block_on(LogStore::<Types, Bincode2>::open(&log));
     assert!(matches!(other, Err(Error::OtherCodec { .. })), "{other:?}");
     block_on(LogStore::<Types, Postcard>::open(&log)).unwrap();
@@ -93,7 +94,9 @@ fn converted_with_optional_vote<K: Codec>(dir: &Path, vote: Vote<u64>) -> PathBu
     write.open_table(meta).unwrap().insert("vote", &*K::encode(&Some(vote)).unwrap()).unwrap();
     write.commit().unwrap();
     drop(database);
-    migrate(&old, dir.join("log"), "fastlog", &[])
+    let log = migrate(&old, dir.join("log"), "fastlog", &[]);
+    super::set_aside(dir, "raft.redb");
+    log
 }
 
 #[test]

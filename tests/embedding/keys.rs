@@ -115,8 +115,10 @@ fn a_vote_under_any_key_is_found_once_it_is_named_and_is_never_split_off() {
         let split =
             ["migrate", "old.redb", "log", "--to", "fastlog", "--other-tables-to", "state.redb"];
         if raftlog_in(copy.path(), &split).0 == 0 {
+            std::fs::remove_file(copy.path().join("old.redb")).unwrap();
             let builder = importing::<Json>(copy.path()).redb_key_of(Record::Vote, key);
             let mut store = block_on(builder.open()).unwrap();
+            super::start_as(&store, super::FOLLOWER);
             assert_eq!(block_on(store.read_vote()).unwrap(), Some(Vote::new_committed(7, 2)));
             lead(&mut store, 1, 10);
             drop(store);

@@ -2,6 +2,7 @@
 //! shows.
 
 mod adapter;
+mod applied_index;
 mod copied_log;
 mod exact_values;
 mod failed_reads;
@@ -13,6 +14,7 @@ mod import;
 mod interrupted_import;
 mod keys;
 mod libraries;
+mod lossy_codec;
 mod many_groups;
 mod own_raft;
 mod own_records;
@@ -37,6 +39,7 @@ mod young_nodes;
 use std::fs::File;
 use std::io::Cursor;
 use std::path::Path;
+use std::sync::Arc;
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, RaftLogReader, Vote};
@@ -72,8 +75,21 @@ fn with_tables<K: Codec>(
         .redb_key("last_purged")
 }
 
+/// Renames the redb log `name` in `dir`, because an adapter does not open a FastLog beside its old log.
+fn set_aside(dir: &Path, name: &str) {
+    std::fs::rename(dir.join(name), dir.join(format!("{name}.imported"))).unwrap();
+}
+
 pub fn log_id(term: u64, node: u64, index: u64) -> LogId<u64> {
     LogId::new(CommittedLeaderId::new(term, node), index)
+}
+
+/// A node that no vote in these tests is for.
+const FOLLOWER: u64 = 99;
+
+/// Tells the log the node's id, without running openraft.
+pub fn start_as<K: Codec>(store: &LogStore<Types, K>, node: u64) {
+    block_on(store.start_raft(|_, _, (), _, ()| async {}, node, Arc::default(), (), ()));
 }
 
 /// Everything that openraft reads from a log.
@@ -86,7 +102,9 @@ struct Contents {
 }
 
 impl Contents {
+    /// What a follower reads. Its vote keeps the grant, also in a later rollback.
     fn of_store<K: Codec>(store: &mut LogStore<Types, K>) -> Contents {
+        start_as(store, FOLLOWER);
         block_on(async {
             Contents {
                 vote: store.read_vote().await.unwrap(),
@@ -95,11 +113,6 @@ impl Contents {
                 entries: store.try_get_log_entries(..).await.unwrap(),
             }
         })
-    }
-
-    /// What an adapter reads from a copy of this log, such as an unpacked fixture.
-    fn in_copy(self) -> Contents {
-        Contents { vote: self.vote.map(|vote| Vote { committed: false, ..vote }), ..self }
     }
 
     /// Reads a redb file as a program does: with redb, and with serde on openraft's types.

@@ -141,7 +141,7 @@ fn an_import_asks_again_and_asks_for_each_member() {
 fn a_snapshot_that_appears_at_the_last_moment_is_copied_or_stops_the_import() {
     let never = OldStore::new(|_, _| false);
     let case = Case::empty();
-    never.import(&case.dir).unwrap();
+    never.import(&case.dir).unwrap_err();
     let calls = never.calls.get();
     // Each attempt asks for two nodes. The last attempt is that of the comparison.
     for (calls_left, is_imported) in [(4, true), (2, false)] {
@@ -179,33 +179,31 @@ fn an_export_notices_an_outdated_snapshot_that_only_a_member_gets() {
 }
 
 #[test]
-fn an_import_and_an_export_warn_only_of_an_unavailable_snapshot() {
-    // The warnings go to standard error, so a second process runs the import and the export.
-    const SNAPSHOT: &str = "RAFTLOG_TEST_SNAPSHOT";
-    if let Ok(snapshot) = std::env::var(SNAPSHOT) {
-        let is_ready: IsReady = if snapshot == "ready" { |_, _| true } else { |_, _| false };
-        return import_and_export(&OldStore::new(is_ready));
-    }
-    for (snapshot, is_warned) in [("unavailable", true), ("ready", false)] {
-        let mut program = std::process::Command::new(std::env::current_exe().unwrap());
-        program.args(["--exact", std::thread::current().name().unwrap()]).env(SNAPSHOT, snapshot);
-        let output = program.output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        let said = String::from_utf8(output.stderr).unwrap();
-        for warning in ["snapshot was temporarily unavailable", "snapshot was not compared"] {
-            assert_eq!(said.contains(warning), is_warned, "{snapshot}: {said}");
-        }
-    }
+fn an_import_and_an_export_refuse_a_snapshot_that_never_comes_until_that_is_allowed() {
+    let case = Case::empty();
+    let old = case.path("old");
+    let store = OldStore::new(|_, _| false);
+    assert!(matches!(store.import(&case.dir), Err(Error::Import { .. })));
+    assert_eq!(fs::read(&old).unwrap(), b"the program's own store");
+
+    let allowing = || builder(&case.dir).allow_missing_snapshot();
+    let log = allowing().import_from(&old, |path| store.open(path)).unwrap();
+    assert_eq!((log.first_index(), log.last_index()), (Ok(11), Ok(15)));
+    log.save_snapshot(&snapshot_at(12)).unwrap();
+    log.close().unwrap();
+
+    let refused = builder(&case.dir).export_to(&old, |path| store.open(path));
+    assert!(matches!(refused, Err(Error::Import { .. })), "{refused:?}");
+    assert!(case.path("log").exists());
+    allowing().export_to(&old, |path| store.open(path)).unwrap();
 }
 
-fn import_and_export(store: &OldStore) {
+#[test]
+fn a_log_that_has_all_its_entries_needs_no_snapshot() {
     let case = Case::empty();
-    let log = store.import(&case.dir).unwrap();
-    assert_eq!((log.first_index(), log.last_index()), (Ok(11), Ok(15)));
-    // A store that answers must have the same snapshot as the FastLog.
-    if log.snapshot(0, 0).ok() != Some(snapshot_at(10)) {
-        log.save_snapshot(&snapshot_at(12)).unwrap();
-    }
-    log.close().unwrap();
+    let store = OldStore { log: MemStorage::new(), ..OldStore::new(|_, _| false) };
+    store.log.wl().append(&[Entry { index: 1, term: 1, ..Entry::default() }]).unwrap();
+    store.log.wl().commit_to(1).unwrap();
+    store.import(&case.dir).unwrap().close().unwrap();
     builder(&case.dir).export_to(case.path("old"), |path| store.open(path)).unwrap();
 }

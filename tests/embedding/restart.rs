@@ -1,21 +1,28 @@
 //! The vote after a crash, in a log that an earlier release has used too.
 
+use std::collections::BTreeSet;
+use std::io::Cursor;
 use std::path::Path;
 
-use openraft::Vote;
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::{Entry, EntryPayload, Membership, RaftLogReader, Vote};
 use raftlog::fastlog::{Batch, FastLog, Options};
 use raftlog::model::{Candidate, HardState, StableValue, Term};
 use raftlog::store::embedded::RestartVote;
-use raftlog_openraft::{Codec, Json, LogStore, Postcard};
+use raftlog_openraft::{Codec, LogStore, Postcard};
 
 use super::field::go_back;
-use super::{Contents, Types, block_on, lead};
-use crate::support::copy_tree;
+use super::{Contents, Types, block_on, lead, log_id, start_as};
+use crate::support::archives::unpack_file;
+use crate::support::case::Case;
+use crate::support::{copy_tree, fixtures};
 
 type Store = LogStore<Types, Postcard>;
 
 fn vote_at(path: &Path) -> Option<Vote<u64>> {
-    Contents::of_store(&mut block_on(Store::open(path)).unwrap()).vote
+    let mut store = block_on(Store::open(path)).unwrap();
+    start_as(&store, 1);
+    block_on(store.read_vote()).unwrap()
 }
 
 /// Leaves at `log` what a kill leaves of a leader in term 1.
@@ -50,18 +57,44 @@ fn a_vote_that_an_earlier_release_gave_after_the_crash_stays() {
 }
 
 #[test]
-fn a_crash_of_an_earlier_release_is_remembered_over_a_start_that_is_refused() {
+fn a_crash_that_an_earlier_release_has_marked_forces_an_election_even_during_a_change() {
     let temp = tempfile::tempdir().unwrap();
-    let (dir, path) = (temp.path(), temp.path().join("killed"));
-    kill_leader(dir);
-    let log = FastLog::on_disk(dir.join("log"), &Options::default()).unwrap();
-    let mut batch = Batch::new();
-    batch.remove_stable(log.groups()[0].1, RestartVote::KEY).unwrap();
-    log.write(batch).unwrap();
-    log.sync().unwrap();
-    copy_tree(&dir.join("log"), &path);
+    let path = temp.path().join("log");
+    let mut store = block_on(Store::open(&path)).unwrap();
+    lead(&mut store, 1, 10);
+    let payload = EntryPayload::Membership(Membership::new(vec![BTreeSet::from([2, 3])], ()));
+    block_on(store.blocking_append([Entry { log_id: log_id(1, 1, 10), payload }])).unwrap();
+    drop(store);
+    assert_eq!(vote_at(&path), Some(Vote::new_committed(1, 1)));
 
-    assert!(block_on(LogStore::<Types, Json>::open(&path)).is_err());
-    assert!(block_on(Store::builder(&path).open_groups()).is_err());
-    assert_eq!(vote_at(&path), Some(Vote::new(1, 1)));
+    let log = FastLog::on_disk(&path, &Options::default()).unwrap();
+    let mark = RestartVote { granted: Vec::new(), vote: Vec::new() };
+    let mut batch = Batch::new();
+    batch.set_stable(log.groups()[0].1, RestartVote::KEY, &mark.value()).unwrap();
+    log.write(batch).unwrap();
+    log.close().unwrap();
+    for _ in 0..2 {
+        assert_eq!(vote_at(&path), Some(Vote::new(1, 1)));
+    }
+}
+
+// The types of the application that wrote `cluster-0.9.0`.
+openraft::declare_raft_types!(Patches: D = (String, Option<Option<String>>), R = ());
+
+#[test]
+fn in_a_cluster_of_release_0_9_0_only_the_leader_loses_its_grant() {
+    let case = Case::empty();
+    unpack_file(&fixtures().join("released/cluster-0.9.0.tar.gz"), &case.dir);
+    for cluster in ["closed", "killed"] {
+        for node in 1..=3 {
+            let path = case.path(&format!("{cluster}/n{node}/log.redb.fastlog"));
+            let mut log = block_on(LogStore::<Patches, Postcard>::open(path)).unwrap();
+            block_on(log.start_raft(|_, _, (), _, ()| async {}, node, Default::default(), (), ()));
+            let vote = block_on(log.read_vote()).unwrap().unwrap();
+            assert_eq!(vote, Vote { committed: node != 1, ..Vote::new(1, 1) }, "{cluster}, {node}");
+            let entries = block_on(log.try_get_log_entries(..)).unwrap();
+            let indexes = Vec::from_iter(entries.iter().map(|entry| entry.log_id.index));
+            assert_eq!(indexes, Vec::from_iter(17..=26), "{cluster}, {node}");
+        }
+    }
 }

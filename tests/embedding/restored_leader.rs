@@ -1,136 +1,178 @@
-//! A leader resumes on its own FastLog, but not on a copy of it.
+//! A restarted leader holds an election, whatever has happened to its files, and so it does after a rollback.
 
 use std::collections::BTreeSet;
+use std::process::Command;
 use std::sync::Arc;
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{Entry, EntryPayload, Membership};
-use raftlog::vfs::sim::{Choice, ImageNo, ImageSampling, Profile, SimClock, SimFs};
+use openraft::{Config, Entry, EntryPayload, Membership, Vote};
 use raftlog_openraft::{Builder, LogStore, Postcard};
 
-use super::{Contents, Types, block_on, lead, log_id};
+use super::{Contents, Types, block_on, lead, log_id, start_as};
 use crate::support::case::Case;
 
 type Store = LogStore<Types, Postcard>;
 
-fn builder(shell: &Case, node: &str) -> Builder<Store> {
-    super::with_tables(Store::builder(shell.path(node).join("log")), "logs", "meta")
+const LEADER: u64 = 1;
+const FOLLOWER: u64 = 2;
+
+fn builder(shell: &Case, dir: &str) -> Builder<Store> {
+    super::with_tables(Store::builder(shell.path(dir).join("log")), "logs", "meta")
 }
 
-fn open(shell: &Case, node: &str) -> Store {
-    block_on(builder(shell, node).open()).unwrap()
+fn start(shell: &Case, dir: &str, node: u64) -> Store {
+    let store = block_on(builder(shell, dir).open()).unwrap();
+    start_as(&store, node);
+    store
 }
 
 fn has_grant(mut store: Store) -> bool {
-    Contents::of_store(&mut store).vote.unwrap().is_committed()
+    block_on(store.read_vote()).unwrap().unwrap().is_committed()
+}
+
+/// Appends a membership as entry 10, and a further entry. Then commits through `commit`.
+fn change_members(store: &mut Store, voters: &[u64], commit: u64) {
+    let members = Membership::new(vec![BTreeSet::from_iter(voters.iter().copied())], ());
+    let change = Entry { log_id: log_id(1, 1, 10), payload: EntryPayload::Membership(members) };
+    let later = Entry { log_id: log_id(1, 1, 11), payload: EntryPayload::Blank };
+    block_on(store.blocking_append([change, later])).unwrap();
+    block_on(store.save_committed(Some(log_id(1, 1, commit)))).unwrap();
+}
+
+/// The vote in the redb file that a rollback of the log in `dir` writes.
+fn vote_after_rollback(shell: &Case, dir: &str, flags: &str) -> Vote<u64> {
+    shell.run(
+        0,
+        &format!("rm -f back.redb && raftlog migrate {dir}/log back.redb --to redb {flags}"),
+    );
+    Contents::of_redb::<Postcard>(&shell.path("back.redb"), "logs", "meta").vote.unwrap()
 }
 
 #[test]
-fn a_copy_holds_an_election_once_and_the_original_resumes() {
+fn a_leader_holds_an_election_on_its_own_log_and_on_every_kind_of_copy() {
     let shell = Case::with_two_servers();
-    lead(&mut open(&shell, "node"), 1, 10);
-    shell.run(0, "raftlog backup node b.tar");
-    for copy in ["cp -a node copy", "cp -r node copy", "raftlog restore b.tar copy"] {
+    lead(&mut start(&shell, "node", LEADER), LEADER, 10);
+    shell.run(0, "raftlog backup node b.tar && cp -a node saved");
+    assert!(!has_grant(start(&shell, "node", LEADER)));
+    for copy in ["cp -r node copy", "raftlog restore b.tar copy"] {
         shell.run(0, &format!("rm -rf copy && {copy}"));
-        assert!(!has_grant(open(&shell, "copy")), "{copy}");
-        lead(&mut open(&shell, "copy"), 1, 10);
-        assert!(has_grant(open(&shell, "copy")), "{copy}");
+        assert!(!has_grant(start(&shell, "copy", LEADER)), "{copy}");
+        assert!(has_grant(start(&shell, "copy", FOLLOWER)), "{copy}");
     }
-    shell.run(0, "mv node moved && chmod -R g+r moved");
-    assert!(has_grant(open(&shell, "moved")));
+    lead(&mut start(&shell, "node", LEADER), LEADER, 10);
+    shell.run(0, "cp -a saved/. node");
+    assert!(!has_grant(start(&shell, "node", LEADER)));
 }
 
 #[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_restore_in_place_holds_an_election_even_if_every_commit_is_synced() {
+fn a_leader_that_comes_from_redb_holds_an_election_but_an_unused_conversion_returns_unchanged() {
     let shell = Case::with_two_servers();
-    let start = || block_on(builder(&shell, "node").sync_commit_index().open()).unwrap();
-    let mut store = start();
-    lead(&mut store, 1, 10);
-    shell.run(0, "raftlog backup node live.tar --live");
-    drop(store);
-    shell.run(0, "raftlog backup node stopped.tar");
-    for archive in ["live.tar", "stopped.tar"] {
-        lead(&mut start(), 1, 10);
-        shell.run(0, &format!("raftlog restore {archive} node --in-place --allow-loss"));
-        assert!(!has_grant(start()), "{archive}");
-    }
-}
-
-#[test]
-fn a_copy_resumes_only_while_its_members_change() {
-    let joint = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
-    let last = vec![BTreeSet::from([2, 3])];
-    for (voters, commit, resumes) in [(&joint, 10, true), (&last, 9, true), (&last, 10, false)] {
-        let shell = Case::with_two_servers();
-        let mut store = open(&shell, "node");
-        lead(&mut store, 1, 10);
-        let payload = EntryPayload::Membership(Membership::new(voters.clone(), ()));
-        let change = Entry { log_id: log_id(1, 1, 10), payload };
-        let later = Entry { log_id: log_id(1, 1, 11), payload: EntryPayload::Blank };
-        block_on(store.blocking_append([change, later])).unwrap();
-        block_on(store.save_committed(Some(log_id(1, 1, commit)))).unwrap();
-        drop(store);
-        shell.run(0, "cp -a node copy");
-        assert_eq!(has_grant(open(&shell, "copy")), resumes, "{voters:?}, {commit}");
-    }
-}
-
-#[test]
-fn a_group_that_is_first_opened_at_a_later_start_holds_an_election_too() {
-    let shell = Case::with_two_servers();
-    let groups = |node: &str| block_on(Store::builder(shell.path(node)).open_groups()).unwrap();
-    for name in ["eu", "us"] {
-        lead(&mut block_on(groups("node").create(name)).unwrap(), 1, 10);
-    }
-    shell.run(0, "cp -a node copy");
-    for name in ["eu", "us"] {
-        assert!(!has_grant(block_on(groups("copy").open(name)).unwrap()), "{name}");
-    }
-}
-
-#[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_conversion_resumes_but_its_backup_from_before_the_first_start_does_not() {
-    let shell = Case::with_two_servers();
-    lead(&mut open(&shell, "first"), 1, 10);
-    shell.run(0, "mkdir node && raftlog migrate first/log node/log.redb --to redb");
+    lead(&mut start(&shell, "first", FOLLOWER), LEADER, 10);
+    shell.run(
+        0,
+        "mkdir node && raftlog migrate first/log node/log.redb --to redb && cp -a node imported",
+    );
     shell.run(0, "raftlog migrate node node/log --to fastlog --in-place");
-    shell.run(0, "raftlog backup node b.tar && raftlog restore b.tar restored");
-    assert!(has_grant(open(&shell, "node")));
-    assert!(!has_grant(open(&shell, "restored")));
+    assert_eq!(vote_after_rollback(&shell, "node", ""), Vote::new_committed(1, LEADER));
+    assert!(!has_grant(start(&shell, "node", LEADER)));
+
+    let importing = builder(&shell, "imported").import_redb(shell.path("imported/log.redb"));
+    let imported = block_on(importing.open()).unwrap();
+    start_as(&imported, LEADER);
+    assert!(!has_grant(imported));
 }
 
 #[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_restore_replaces_an_anchor_that_has_not_changed() {
+fn a_start_and_a_rollback_leave_the_grant_to_a_follower_and_during_a_change() {
+    for (node, commit, keeps_grant) in
+        [(LEADER, 9, true), (LEADER, 10, false), (FOLLOWER, 10, true)]
+    {
+        let shell = Case::with_two_servers();
+        let mut store = start(&shell, "node", node);
+        lead(&mut store, LEADER, 10);
+        change_members(&mut store, &[2, 3], commit);
+        drop(store);
+        let expected = Vote { committed: keeps_grant, ..Vote::new(1, LEADER) };
+        assert_eq!(vote_after_rollback(&shell, "node", ""), expected, "{node}, {commit}");
+        shell.attempt("raftlog inspect back.redb --layout > layout");
+        let by_layout = vote_after_rollback(&shell, "node", "--redb-layout layout");
+        assert_eq!(by_layout, expected, "{node}, {commit}");
+        assert_eq!(has_grant(start(&shell, "node", node)), keeps_grant, "{node}, {commit}");
+    }
+}
+
+#[test]
+fn each_group_has_its_own_id() {
     let shell = Case::with_two_servers();
-    let mut store = open(&shell, "running");
-    lead(&mut store, 1, 10);
-    shell.run(0, "raftlog backup running b.tar --live");
-    lead(&mut store, 1, 10);
-    shell.run(0, "cp -a running node && tar xf b.tar && cp data/log/anchor.fastlog node/log");
-    shell.run(0, "raftlog restore b.tar node --in-place --allow-loss");
-    shell.run(0, "test -f node/.raftlog/1/old/log/anchor.fastlog");
+    let groups = || block_on(Store::builder(shell.path("log")).open_groups()).unwrap();
+    for name in ["eu", "us"] {
+        lead(&mut block_on(groups().create(name)).unwrap(), LEADER, 10);
+    }
+    let groups = groups();
+    for (name, node) in [("eu", LEADER), ("us", FOLLOWER)] {
+        let store = block_on(groups.open(name)).unwrap();
+        start_as(&store, node);
+        assert_eq!(has_grant(store), node == FOLLOWER, "{name}");
+    }
 }
 
 #[test]
-fn a_leader_that_has_restarted_while_its_members_change_resumes_after_a_power_cut() {
-    let start = |fs: &Arc<SimFs>| {
-        let fs = Arc::clone(fs);
-        block_on(Store::builder("/log").on(fs, Arc::new(SimClock::new())).open()).unwrap()
+fn compare_knows_the_id_of_the_last_start_and_forgets_it_after_a_start_without_one() {
+    let shell = Case::with_two_servers();
+    // The names of the directories suggest other ids.
+    for (dir, node) in [("n3", 1), ("n1", 2), ("n2", 3)] {
+        let mut store = start(&shell, dir, node);
+        lead(&mut store, LEADER, 10);
+        change_members(&mut store, &[1, 2, 3], 11);
+    }
+    let members = || {
+        let report = shell.json("compare n3 n1 n2");
+        let nodes = report["result"]["nodes"].as_array().cloned();
+        Vec::from_iter(
+            nodes.expect("nodes").iter().map(|node| node["member"].as_str().map(str::to_owned)),
+        )
     };
-    let fs = Arc::new(SimFs::new(Profile::Drop));
-    let mut store = start(&fs);
-    lead(&mut store, 1, 10);
-    let payload = EntryPayload::Membership(Membership::new(vec![BTreeSet::from([2, 3])], ()));
-    block_on(store.blocking_append([Entry { log_id: log_id(1, 1, 10), payload }])).unwrap();
-    drop(store);
+    let id = |id: &str| Some(id.to_owned());
+    assert_eq!(members(), [id("1"), id("2"), id("3")]);
+    drop(block_on(builder(&shell, "n2").open()).unwrap());
+    assert_eq!(members(), [id("1"), id("2"), None]);
+}
 
-    let restarted = start(&fs);
-    block_on(restarted.sync()).unwrap();
-    let mut images = fs.disk().images(ImageSampling::default());
-    let mut choice = Choice::default();
-    images.choose(ImageNo(0), &mut choice);
-    assert!(has_grant(start(&Arc::new(SimFs::on(images.build(&choice))))));
+#[test]
+fn a_start_names_what_the_application_lacks_and_is_otherwise_silent() {
+    // The warnings go to standard error, so a second process runs the start.
+    const START: &str = "RAFTLOG_TEST_START";
+    if let Ok(kind) = std::env::var(START) {
+        return start_two_groups(&kind);
+    }
+    for (kind, expected) in [
+        ("usual", None),
+        ("without id", Some("start_raft")),
+        ("without elections", Some("elect()")),
+    ] {
+        let mut program = Command::new(std::env::current_exe().unwrap());
+        program.args(["--exact", std::thread::current().name().unwrap()]).env(START, kind);
+        let output = program.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let said = String::from_utf8(output.stderr).unwrap();
+        let warnings = Vec::from_iter(said.lines().filter(|line| line.starts_with("raftlog: ")));
+        assert_eq!(warnings.len(), usize::from(expected.is_some()), "{kind}: {said}");
+        assert!(said.contains(expected.unwrap_or_default()), "{kind}: {said}");
+    }
+}
+
+fn start_two_groups(kind: &str) {
+    let shell = Case::empty();
+    let groups = block_on(Store::builder(shell.path("log")).open_groups()).unwrap();
+    let config =
+        Arc::new(Config { enable_elect: kind != "without elections", ..Config::default() });
+    for name in ["eu", "us"] {
+        let mut store = block_on(groups.create(name)).unwrap();
+        block_on(store.read_vote()).unwrap();
+        if kind != "without id" {
+            block_on(store.start_raft(|_, _, (), _, ()| async {}, 1, Arc::clone(&config), (), ()));
+        }
+        // `Raft::new` makes this call.
+        block_on(store.read_committed()).unwrap();
+    }
 }

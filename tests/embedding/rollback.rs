@@ -10,7 +10,7 @@ use raftlog_openraft::{Bincode, Bincode2, Builder, Codec, Json, LogStore, Postca
 use redb::{ReadableDatabase, TableDefinition};
 use serde_json::{Value, json};
 
-use super::{Contents, Types, block_on, lead, log_id, unpacked};
+use super::{Contents, Types, block_on, lead, log_id, set_aside, start_as, unpacked};
 use crate::support::{names_in, raftlog_in};
 
 const WITH_STATE: &str = "migrate raft.fastlog back.redb --to redb --other-tables-from state.redb";
@@ -169,6 +169,7 @@ fn a_record_that_the_state_machine_shares_keeps_what_both_have_written() {
         &[("raft_vote", "vote", json_vote()), ("raft_state", "state", state)],
     );
     gaps(dir, CONVERT);
+    set_aside(dir, "before.redb");
     lead(&mut block_on(store_in(dir, "new.fastlog").beside_other_logs().open()).unwrap(), 3, 10);
     let database = redb::Database::open(dir.join("new.redb")).unwrap();
     let write = database.begin_write().unwrap();
@@ -336,6 +337,7 @@ fn an_adapter_runs_on_a_log_with_all_records_in_one_row_and_it_goes_back() {
     let state = json!({"node": "a", "vote": json_vote(), "last_purged": json_id(7, 2, 4), "committed": json_id(7, 2, 18)});
     write_program_log(dir, 5, &[("raft_meta", "state", state)]);
     assert_eq!(gaps(dir, "migrate before.redb log.fastlog --to fastlog"), [""; 0]);
+    set_aside(dir, "before.redb");
     let mut store = block_on(store_in(dir, "log.fastlog").beside_other_logs().open()).unwrap();
     let found = Contents::of_store(&mut store);
     assert_eq!((found.vote, found.purged), (Some(Vote::new(7, 2)), Some(log_id(7, 2, 4))));
@@ -517,6 +519,7 @@ fn a_recent_log_id_beside_the_vote_stops_the_rollback_under_any_name() {
     write.commit().unwrap();
     drop(database);
     run(dir, 0, "migrate before.redb log.fastlog --to fastlog");
+    set_aside(dir, "before.redb");
     lead(&mut block_on(store_in(dir, "log.fastlog").open()).unwrap(), 3, 10);
     assert!(run(dir, 12, ALONE).contains("other=ci"));
     run(dir, 0, &format!("{ALONE} --redb-key committed=ci"));
@@ -536,7 +539,10 @@ fn a_vote_goes_back_whole_beside_a_copy_of_its_term() {
         vote = \"varint, option varint\"\n";
     let builder = LogStore::<Types, Postcard>::builder(dir.join("log.fastlog")).redb_layout(layout);
     let builder = builder.redb_key("vote").redb_key("last_purged");
-    lead(&mut block_on(builder.open()).unwrap(), 2, 10);
+    let mut store = block_on(builder.open()).unwrap();
+    start_as(&store, 1);
+    lead(&mut store, 2, 10);
+    drop(store);
     run(dir, 0, ALONE);
     let vote = Postcard::encode(&Vote::<u64>::new_committed(1, 2)).ok();
     assert_eq!(row!(dir, &str, "meta", "vote"), vote);

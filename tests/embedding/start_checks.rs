@@ -3,8 +3,6 @@
 use std::fs;
 use std::io::Cursor;
 
-use openraft::Vote;
-use openraft::storage::RaftLogStorage;
 use raft::storage::MemStorage;
 use raftlog_openraft::{Builder, Error, Json, LogStore};
 use raftlog_raft_rs::Switch;
@@ -43,24 +41,30 @@ fn a_log_with_commands_of_another_type_is_refused() {
 }
 
 #[test]
-fn a_conversion_is_refused_once_its_redb_log_has_gone_on() {
+fn a_conversion_does_not_run_beside_its_redb_log_until_the_printed_step_is_done() {
     let case = on_redb();
     case.out("migrate node/log.redb node/log --to fastlog");
-    lead(&mut block_on(builder(&case, "source").open()).unwrap(), 1, 10);
-    case.run(0, "raftlog migrate source later.redb --to redb && cp later.redb node/log.redb");
-    assert_refused(builder(&case, "node/log"), "has entries that it lacks. Verify their directory");
+    let error = block_on(builder(&case, "node/log").open()).unwrap_err();
+    assert!(matches!(error, Error::Import { .. }), "{error}");
+    case.run(0, "raftlog diff node/log.redb node/log");
+
+    let message = error.to_string();
+    case.run(0, message.split('`').nth(1).unwrap());
+    lead(&mut block_on(builder(&case, "node/log").open()).unwrap(), 1, 10);
+    assert!(redb::Database::open(case.path("node/log.redb")).is_err());
 }
 
 #[test]
-fn a_conversion_is_refused_once_its_redb_log_has_voted() {
+fn a_trial_in_another_directory_opens_and_leaves_its_original_alone() {
     let case = on_redb();
+    case.run(0, "cp node/log.redb before && mkdir trial");
+    case.out("migrate node/log.redb trial/log --to fastlog");
     case.out("migrate node/log.redb node/log --to fastlog");
-    drop(block_on(builder(&case, "node/log").open()).unwrap());
-    let mut source = block_on(builder(&case, "source").open()).unwrap();
-    block_on(source.save_vote(&Vote::new(9, 2))).unwrap();
-    drop(source);
-    case.run(0, "raftlog migrate source later.redb --to redb && cp later.redb node/log.redb");
-    assert_refused(builder(&case, "node/log"), "has a term or a vote that it lacks");
+    case.run(0, "mkdir moved && mv node/log moved");
+    for trial in ["trial/log", "moved/log"] {
+        lead(&mut block_on(builder(&case, trial).open()).unwrap(), 1, 10);
+        case.run(0, "cmp node/log.redb before");
+    }
 }
 
 #[test]

@@ -124,7 +124,7 @@ fn a_converted_node_reverts_if_its_first_purge_mark_should_have_been_an_option()
     assert_eq!(record_in(&dir.join(OLD), "committed"), encoded(contents.committed));
     fail_to_read_option(dir, "last_purged");
     run(dir, 0, "revert .");
-    assert_eq!(Contents::of_store(&mut open::<Postcard>(dir)), contents.in_copy());
+    assert_eq!(Contents::of_store(&mut open::<Postcard>(dir)), contents);
 }
 
 fn join_roll_back_and_revert<K: Codec>(fail_to_start: fn(&Path)) {
@@ -144,7 +144,7 @@ fn join_roll_back_and_revert<K: Codec>(fail_to_start: fn(&Path)) {
     fail_to_start(dir);
     run(dir, 0, "revert .");
     assert!(redb::Database::open(dir.join(OLD)).is_err());
-    assert_eq!(Contents::of_store(&mut open::<K>(dir)), contents.in_copy());
+    assert_eq!(Contents::of_store(&mut open::<K>(dir)), contents);
 }
 
 #[test]
@@ -171,8 +171,10 @@ fn imported<K: Codec>(node: TempDir) -> TempDir {
     fs::copy(dir.join(OLD), copy.path().join(OLD)).unwrap();
     let old = open::<Postcard>(copy.path());
     let builder = LogStore::<Types, K>::builder(dir.join(NEW));
-    let mut store =
-        block_on(builder.import_from(dir.join(OLD), |_| async { Ok::<_, String>(old) })).unwrap();
+    let mut store = block_on(
+        builder.allow_lossy_codec().import_from(dir.join(OLD), |_| async { Ok::<_, String>(old) }),
+    )
+    .unwrap();
     lead(&mut store, 1, 20);
     block_on(store.close()).unwrap();
     node

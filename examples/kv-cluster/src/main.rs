@@ -16,6 +16,7 @@ mod node;
 mod raftlog;
 mod redb_log;
 mod server;
+mod start;
 mod story;
 mod types;
 mod wire;

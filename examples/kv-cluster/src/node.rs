@@ -16,7 +16,8 @@ use crate::machine::Machine;
 use crate::network::Network;
 use crate::redb_log::RedbLog;
 use crate::server::{self, Group};
-use crate::types::{Raft, Types};
+use crate::start::StartRaft;
+use crate::types::Types;
 
 #[derive(Clone, Copy, clap::ValueEnum)]
 enum Store {
@@ -68,7 +69,7 @@ fn with_redb_names(
         .redb_key("last_purged")
 }
 
-async fn run_on(mut log: impl RaftLogStorage<Types> + Clone, options: &Options) -> Result<()> {
+async fn run_on(mut log: impl StartRaft + Clone, options: &Options) -> Result<()> {
     let config = Config {
         // openraft also gives up on an append after this time.
         heartbeat_interval: 300,
@@ -84,7 +85,7 @@ async fn run_on(mut log: impl RaftLogStorage<Types> + Clone, options: &Options) 
     let found = describe(&mut log).await?;
     let machine = Machine::open(options.dir.join("state.bin"))?;
     let network = Network { group: 0 };
-    let raft = Raft::new(options.id, config, network, log.clone(), machine.clone()).await?;
+    let raft = log.clone().start(options.id, config, network, machine.clone()).await?;
     let listener = server::listen(options.address)?;
     println!("{found}");
 
@@ -107,7 +108,8 @@ async fn run_on(mut log: impl RaftLogStorage<Types> + Clone, options: &Options) 
 async fn describe(log: &mut impl RaftLogStorage<Types>) -> Result<String> {
     let state = log.get_log_state().await?;
     let (first, end) = (state.last_purged_log_id.next_index(), state.last_log_id.next_index());
-    let vote = log.read_vote().await?.map_or("none".into(), |vote| vote.to_string());
+    // A restarted leader loses the grant of its vote, so that is left out.
+    let vote = log.read_vote().await?.map_or("none".into(), |vote| vote.leader_id.to_string());
     Ok(format!("entries {first}..{end}, vote {vote}"))
 }
 

@@ -1,6 +1,7 @@
 //! The rules and procedures of openraft and raft-rs, and the libraries that confirm them.
 
 mod openraft_cluster;
+mod openraft_restarts;
 mod raft_rs_cluster;
 
 use std::fs;

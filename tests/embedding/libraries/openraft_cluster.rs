@@ -30,7 +30,7 @@ type Sent<T, E = RaftError<u64>> = Result<T, RPCError<u64, BasicNode, E>>;
 
 /// A state machine that has only its position and the members.
 #[derive(Clone, Default)]
-struct Machine(Arc<Mutex<Meta>>);
+pub(super) struct Machine(Arc<Mutex<Meta>>);
 
 impl RaftSnapshotBuilder<Types> for Machine {
     async fn build_snapshot(&mut self) -> Stored<Snapshot<Types>> {
@@ -85,9 +85,9 @@ impl RaftStateMachine<Types> for Machine {
 }
 
 #[derive(Clone, Default)]
-struct Cluster(Arc<Mutex<BTreeMap<u64, Raft<Types>>>>);
+pub(super) struct Cluster(Arc<Mutex<BTreeMap<u64, Raft<Types>>>>);
 
-struct Link(Cluster, u64);
+pub(super) struct Link(Cluster, u64);
 
 impl RaftNetworkFactory<Types> for Cluster {
     type Network = Link;
@@ -124,7 +124,7 @@ impl RaftNetwork<Types> for Link {
 }
 
 impl Cluster {
-    fn node(&self, id: u64) -> Raft<Types> {
+    pub(super) fn node(&self, id: u64) -> Raft<Types> {
         self.0.lock().unwrap()[&id].clone()
     }
 
@@ -140,10 +140,23 @@ impl Cluster {
             ..Config::default()
         };
         let log = LogStore::<Types, Postcard>::builder(log).beside_other_logs().open().await;
+        self.start_on(&log.unwrap(), id, config).await
+    }
+
+    pub(super) async fn start_on(
+        &self,
+        log: &LogStore<Types, Postcard>,
+        id: u64,
+        config: Config,
+    ) -> Result<(), Box<Fatal<u64>>> {
         let node =
-            Raft::new(id, config.into(), self.clone(), log.unwrap(), Machine::default()).await?;
-        self.0.lock().unwrap().insert(id, node);
+            log.start_raft(Raft::new, id, config.into(), self.clone(), Machine::default()).await?;
+        self.insert(id, node);
         Ok(())
+    }
+
+    pub(super) fn insert(&self, id: u64, node: Raft<Types>) {
+        self.0.lock().unwrap().insert(id, node);
     }
 
     async fn write_and_wait_for(&self, id: u64) {

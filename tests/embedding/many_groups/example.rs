@@ -1,5 +1,7 @@
 use raft::prelude::{ConfState, HardState, Snapshot};
-use raftlog_raft_rs::{CreateWithSnapshot, Error, Groups, LogStore, Persisting};
+use raftlog_raft_rs::{
+    CreateWithHardState, CreateWithSnapshot, Error, Groups, LogStore, Persisting,
+};
 
 type Log = Groups<LogStore>;
 
@@ -23,9 +25,7 @@ pub fn split(log: &Log, names: &[&str], members: &ConfState) -> Result<Vec<LogSt
 /// A move to this node: the replica starts empty, and gets the leader's snapshot in a `Ready`.
 /// `term` and `vote` are those in the group's tombstone, or 0 if the group was never here.
 pub fn add_replica(log: &Log, name: &str, term: u64, vote: u64) -> Result<LogStore, Error> {
-    let (store, _awaited_with_the_next_write) = log.submit_create(name)?;
-    store.set_hardstate(&HardState { term, vote, ..HardState::default() })?;
-    Ok(store)
+    log.create_with_hard_state(name, &HardState { term, vote, ..HardState::default() })
 }
 
 /// A removal, after the node has left these groups and has synced their tombstones.

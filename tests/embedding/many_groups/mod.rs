@@ -1,5 +1,6 @@
 //! The writes of many groups share their syncs.
 
+mod creation;
 mod example;
 mod imports;
 mod purges;

@@ -1,7 +1,7 @@
 //! Concurrent purges on openraft. Both of its releases use the same code for them.
 
 use std::task::{Context, Waker};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{Entry, EntryPayload};
@@ -14,7 +14,7 @@ use crate::embedding::{Types, block_on, log_id};
 type Store = LogStore<Types, Postcard>;
 
 #[test]
-fn concurrent_purges_of_100_groups_share_their_syncs_and_are_durable() {
+fn concurrent_purges_of_100_groups_are_durable() {
     block_on(async {
         let fs = SimFs::new(Profile::Drop);
         let groups = builder::<Store>(&fs).open_groups().await.unwrap();
@@ -25,7 +25,6 @@ fn concurrent_purges_of_100_groups_share_their_syncs_and_are_durable() {
             store.blocking_append([entry(0), entry(1), entry(2)]).await.unwrap();
             stores.push(store);
         }
-        let before = groups.counters().syncs;
         let mut purges = Vec::new();
         for mut store in stores {
             purges.push(tokio::spawn(async move { store.purge(log_id(1, 1, 1)).await.unwrap() }));
@@ -33,42 +32,43 @@ fn concurrent_purges_of_100_groups_share_their_syncs_and_are_durable() {
         for purge in purges {
             purge.await.unwrap();
         }
-        let syncs = groups.counters().syncs - before;
-        assert!(syncs <= 5, "{syncs} syncs");
 
         let found = builder::<Store>(&after_power_cut(&fs)).open_groups().await.unwrap();
         for name in names(100) {
             let state = found.open(&name).await.unwrap().get_log_state().await.unwrap();
             assert_eq!(state.last_purged_log_id, Some(log_id(1, 1, 1)), "{name}");
         }
-        // A lone purge does not wait for others for ever, even if the clock stands still.
-        groups.open("000").await.unwrap().purge(log_id(1, 1, 2)).await.unwrap();
     });
 }
 
 #[test]
-#[allow(clippy::disallowed_methods, reason = "a round of purges waits in real time")]
-fn a_stalled_purge_does_not_delay_each_purge_of_another_group() {
-    const PURGES: u64 = 60;
+fn a_purge_does_not_wait_for_the_purge_of_another_group() {
+    const ROUNDS: u64 = 20;
     block_on(async {
         let groups = builder::<Store>(&SimFs::new(Profile::Drop)).open_groups().await.unwrap();
-        let mut slow = groups.create("slow").await.unwrap();
-        let mut other = groups.create("other").await.unwrap();
+        let mut early = groups.create("early").await.unwrap();
+        let mut late = groups.create("late").await.unwrap();
         let entry = |index| Entry { log_id: log_id(1, 1, index), payload: EntryPayload::Blank };
-        for store in [&mut slow, &mut other] {
-            store.blocking_append(Vec::from_iter((0..=PURGES).map(entry))).await.unwrap();
+        for store in [&mut early, &mut late] {
+            store.blocking_append(Vec::from_iter((0..=ROUNDS).map(entry))).await.unwrap();
         }
-        // A purge that is not polled during its scan looks like one whose scan is slow.
-        let mut stalled = Box::pin(slow.purge(log_id(1, 1, 1)));
-        let first_poll = stalled.as_mut().poll(&mut Context::from_waker(Waker::noop()));
-        let start = Instant::now();
-        for index in 0..PURGES {
-            other.purge(log_id(1, 1, index)).await.unwrap();
+        let mut observer = early.clone();
+        let mut context = Context::from_waker(Waker::noop());
+        let mut is_ever_ahead = false;
+        for index in 0..ROUNDS {
+            let last = log_id(1, 1, index);
+            let mut purge = Box::pin(early.purge(last));
+            let mut is_done = false;
+            while !is_done
+                && observer.get_log_state().await.unwrap().last_purged_log_id < Some(last)
+            {
+                is_done = purge.as_mut().poll(&mut context).is_ready();
+            }
+            // The early purge is submitted. If it waited for others, it would share the sync of this one.
+            std::thread::sleep(Duration::from_millis(5));
+            is_ever_ahead |= is_done || purge.as_mut().poll(&mut context).is_ready();
+            late.purge(last).await.unwrap();
         }
-        // Each takes about 20 ms, and at least a second if it waits for the stalled purge.
-        assert!(start.elapsed() < Duration::from_secs(PURGES));
-        if first_poll.is_pending() {
-            stalled.await.unwrap();
-        }
+        assert!(is_ever_ahead);
     });
 }

@@ -122,7 +122,7 @@ impl Application {
 
     /// The codec differs from that of the old store.
     pub fn openraft(&self) -> Builder<raftlog_openraft::LogStore<Types, Msgpack>> {
-        configured!(self)
+        configured!(self).allow_lossy_codec()
     }
 
     pub fn raft_rs(&self) -> Builder<raftlog_raft_rs::LogStore> {

@@ -1,6 +1,7 @@
 //! `import_from` and `export_to`. `tests/helpers/own-stores` runs the same application on other databases.
 
 pub(super) mod application;
+mod damage;
 mod guards;
 mod power_cuts;
 pub(super) mod stores;
@@ -8,7 +9,6 @@ pub(super) mod stores;
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
@@ -20,7 +20,6 @@ use redb::{ReadableDatabase, TableDefinition};
 use crate::support::{copy_tree, json, names_in, printed_by, text};
 use application::{
     Application, FIRST, LIBRARIES, Library, Open, Round, SECOND, assert_exact_rollbacks, block_on,
-    mode_of,
 };
 use stores::{CLUSTER_ID, Database, OwnStore, Row, SNAPSHOT};
 
@@ -96,7 +95,6 @@ fn an_export_after_a_power_cut_neither_lowers_the_vote_nor_lets_a_leader_resume(
         let entry = Entry { log_id: super::log_id(3, 1, 41), payload: EntryPayload::Blank };
         block_on(log.blocking_append([entry])).unwrap();
         block_on(log.save_committed(Some(super::log_id(3, 1, 41)))).unwrap();
-        // A copy of an open log has no witness.
         block_on(log.sync()).unwrap();
         copy_tree(&data, &dir.path().join("image"));
         block_on(log.close()).unwrap();
@@ -185,30 +183,42 @@ fn an_export_starts_from_the_store_of_the_last_import() {
 }
 
 #[test]
-fn an_export_without_the_imported_store_says_what_is_missing() {
-    // The warning goes to standard error, so a second process runs the export.
-    const OLD: &str = "RAFTLOG_TEST_OLD_STORE";
-    if let Some(old) = std::env::var_os(OLD) {
-        return Application::new(Library::Openraft, open_redb, old.into()).roll_back().unwrap();
+fn an_export_without_the_imported_store_is_refused_until_the_loss_is_accepted() {
+    for library in LIBRARIES {
+        for open in [open_redb as Open, power_cuts::open] {
+            let dir = tempfile::tempdir().unwrap();
+            let data = dir.path().join("data");
+            fs::create_dir(&data).unwrap();
+            let node = on_fastlog(library, open, data.join("raft.db"));
+            let imported = data.join("raft.db.imported");
+            fs::rename(&imported, dir.path().join("elsewhere")).unwrap();
+            let report = json(0, &["inspect", "--json", text(&data)]);
+            assert_eq!(report["result"]["imported_stores"][0]["exists"], false, "{report:#}");
+
+            let is_refused =
+                || matches!(node.roll_back(), Err(Error::Import { path, .. }) if path == imported);
+            assert!(is_refused());
+            fs::create_dir(&imported).unwrap();
+            assert!(is_refused(), "an emptied directory accepts nothing");
+            fs::remove_dir(&imported).unwrap();
+
+            fs::write(&imported, "").unwrap();
+            node.roll_back().unwrap();
+            let store = node.store(&node.old).unwrap();
+            assert_eq!((store.all_rows()[0].len(), store.get(CLUSTER_ID)), (10, None));
+        }
     }
-    let dir = tempfile::tempdir().unwrap();
-    let node = on_fastlog(Library::Openraft, open_redb, dir.path().join("raft.db"));
-    let mode = mode_of(&dir.path().join("raft.db.imported"));
-    fs::remove_file(dir.path().join("raft.db.imported")).unwrap();
-    let report = json(0, &["inspect", "--json", text(dir.path())]);
-    assert_eq!(report["result"]["imported_stores"][0]["exists"], false, "{report:#}");
+}
 
-    let refusal = node.roll_back().unwrap_err().to_string();
-    assert!(refusal.contains("raft.db.imported") && refusal.contains("empty file"), "{refusal}");
-    fs::write(dir.path().join("raft.db.imported"), "").unwrap();
-
-    let mut export = Command::new(std::env::current_exe().unwrap());
-    export.args(["--exact", std::thread::current().name().unwrap()]).env(OLD, &node.old);
-    let said = String::from_utf8(export.output().unwrap().stderr).unwrap();
-    assert!(said.contains("raft.db.imported") && said.contains("other keys and tables"), "{said}");
-    let store = node.store(&node.old).unwrap();
-    assert_eq!((store.all_rows()[0].len(), store.get(CLUSTER_ID)), (10, None));
-    assert_eq!(mode_of(&node.old), mode);
+#[test]
+fn a_node_that_never_had_an_imported_store_exports_its_log() {
+    for library in LIBRARIES {
+        let dir = tempfile::tempdir().unwrap();
+        let node = Application::new(library, open_redb, dir.path().join("raft.db"));
+        node.run_on_fastlog(&[FIRST]);
+        node.roll_back().unwrap();
+        assert_eq!(node.store(&node.old).unwrap().all_rows()[0].len(), 40);
+    }
 }
 
 #[test]

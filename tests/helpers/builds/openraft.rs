@@ -20,7 +20,7 @@ pub fn there_and_back<C: RaftTypeConfig, S: RaftLogStorage<C>>(
     let open = move |path| async move { open(path) };
     let builder = || LogStore::<C, Json>::builder("log.fastlog");
     async move {
-        builder().import_from("old", open).await?.close().await?;
+        builder().allow_lossy_codec().import_from("old", open).await?.close().await?;
         builder().export_to("old", open).await
     }
 }
@@ -34,11 +34,16 @@ pub async fn start<C: RaftTypeConfig>(
 ) -> Result<openraft::Raft<C>, Box<dyn Error>> {
     let log = LogStore::<C, Json>::builder("log.fastlog").open().await?;
     let (_, machine) = raftlog_openraft::Adaptor::new(store);
-    Ok(openraft::Raft::new(id, Default::default(), network, log, machine).await?)
+    Ok(log.start_raft(openraft::Raft::new, id, Default::default(), network, machine).await?)
 }
 
 #[cfg(feature = "v0_10")]
-pub async fn start<C: RaftTypeConfig>() -> Result<impl RaftLogStorage<C>, Box<dyn Error>> {
+pub async fn start<C: RaftTypeConfig>(
+    id: C::NodeId,
+
+) -> Result<impl RaftLogStorage<C>, Box<dyn Error>> {
+    let log = LogStore::<C, Json>::builder("log.fastlog").open().await?;
     // This is all that `Raft::new` asks of a log. Its other bounds differ from alpha to alpha.
-    Ok(LogStore::<C, Json>::builder("log.fastlog").open().await?)
+    let new_raft = |_, _, (), log, ()| async { log };
+    Ok(log.start_raft(new_raft, id, Default::default(), (), ()).await)
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::Result;
 use openraft::Config;
-use openraft::storage::RaftLogStorage;
 use raftlog_openraft::{LogStore, Postcard};
 use redb::Database;
 use tokio::sync::oneshot;
@@ -17,7 +16,8 @@ use crate::machine::Machine;
 use crate::network::Network;
 use crate::redb_log::RedbLog;
 use crate::server::{self, Group};
-use crate::types::{Raft, Types};
+use crate::start::StartRaft;
+use crate::types::Types;
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
 pub enum Store {
@@ -104,9 +104,11 @@ pub async fn run(options: Options) -> Result<()> {
     }
 }
 
+impl StartRaft for RaftLogStore {}
+
 /// Answers each line of input with the count of syncs, and ends with the input.
 async fn run_on(
-    logs: Vec<impl RaftLogStorage<Types>>,
+    logs: Vec<impl StartRaft>,
     options: &Options,
     syncs: impl Fn() -> Option<u64> + Send + 'static,
 ) -> Result<()> {
@@ -121,7 +123,7 @@ async fn run_on(
     let mut groups = Vec::new();
     for (group, log) in logs.into_iter().enumerate() {
         let (network, machine) = (Network { group }, Machine::default());
-        let raft = Raft::new(options.id, config.clone(), network, log, machine.clone()).await?;
+        let raft = log.start(options.id, config.clone(), network, machine.clone()).await?;
         groups.push(Group { raft, machine });
     }
     let listener = server::listen(options.address)?;

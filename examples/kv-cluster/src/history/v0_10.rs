@@ -39,7 +39,8 @@ impl Node for Member {
         let builder = LogStore::<Types, Postcard>::builder(node::LOG).on(fs, clock);
         let log = builder.options(node::small_segments).open().await?;
         let machine = Machine::open(disk)?;
-        let raft = Raft::new(id, Arc::new(config.validate()?), link, log, machine.clone()).await?;
+        let config = Arc::new(config.validate()?);
+        let raft = log.start_raft(Raft::new, id, config, link, machine.clone()).await?;
         Ok(Member { raft, machine })
     }
 

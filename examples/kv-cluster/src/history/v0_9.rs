@@ -42,7 +42,8 @@ impl Node for Member {
         let saved = snapshot_file::load(&disk)?;
         let machine =
             Machine::restore(saved, Arc::new(move |bytes| snapshot_file::save(&disk, bytes)))?;
-        let raft = Raft::new(id, Arc::new(config.validate()?), link, log, machine.clone()).await?;
+        let config = Arc::new(config.validate()?);
+        let raft = log.start_raft(Raft::new, id, config, link, machine.clone()).await?;
         Ok(Member { raft, machine })
     }
 

@@ -205,6 +205,7 @@ async fn open_fastlog<K: Codec>() -> io::Result<Vec<LogStore<T, K>>> {
             file => builder.redb_layout(&std::fs::read_to_string(file)?),
         };
     }
+    let builder = builder.allow_lossy_codec();
     let one = |path| async move { open_old(path, groups()).map(|mut logs| logs.remove(0)) };
     let all = match (set("log"), set("groups")) {
         ("export", "") => return builder.export_to(old, one).await.map(|()| vec![]).map_err(bad),

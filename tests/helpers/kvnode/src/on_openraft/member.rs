@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use anyhow::{Result, ensure};
 use openraft::error::Fatal;
-use openraft::storage::RaftLogStorage;
 use openraft::{BasicNode, ChangeMembers, Config, Raft, SnapshotPolicy};
 use tokio::runtime::Handle;
 
+use super::start::StartRaft;
 use super::state_machine::StateMachine;
 use super::{KEPT, Types, network, purge};
 use crate::member::{ClusterSettings, Member, listen};
@@ -17,7 +17,7 @@ use crate::member::{ClusterSettings, Member, listen};
 pub async fn run(
     id: u64,
     cluster: &ClusterSettings,
-    log: impl RaftLogStorage<Types>,
+    log: impl StartRaft,
     machine: StateMachine,
 ) -> Result<()> {
     let config = Arc::new(Config {
@@ -29,7 +29,7 @@ pub async fn run(
         max_in_snapshot_log_to_keep: KEPT,
         ..Config::default()
     });
-    let raft = Raft::new(id, config, cluster.clone(), log, machine.clone()).await?;
+    let raft = log.start(id, config, cluster.clone(), machine.clone()).await?;
     if !cluster.founders.is_empty() {
         let nodes = cluster.founders.iter().map(|&founder| (founder, node(founder)));
         raft.initialize(BTreeMap::from_iter(nodes)).await?;

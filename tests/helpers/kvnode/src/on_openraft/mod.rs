@@ -3,6 +3,7 @@
 mod member;
 mod network;
 mod old_store;
+mod start;
 mod state_machine;
 
 use std::collections::BTreeMap;
@@ -13,7 +14,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use openraft::storage::RaftLogStorage;
 use openraft::{AnyError, BasicNode, Config, Raft, RaftMetrics, SnapshotPolicy, StorageIOError};
 use raftlog_openraft::{LogStore, Postcard, Switch};
 use tokio::runtime::Runtime;
@@ -22,6 +22,7 @@ use crate::machine::Data;
 use crate::settings::{Mode, Settings, configure};
 use crate::tables::RedbLog;
 use crate::{Group, serve};
+use start::StartRaft;
 use state_machine::StateMachine;
 
 openraft::declare_raft_types!(pub Types: D = String, R = (), NodeId = u64, Node = BasicNode);
@@ -94,7 +95,7 @@ fn run(
     runtime: &Runtime,
     settings: &Settings,
     data: Data,
-    logs: Vec<impl RaftLogStorage<Types>>,
+    logs: Vec<impl StartRaft>,
 ) -> Result<()> {
     let config = Arc::new(Config {
         enable_tick: false,
@@ -109,8 +110,7 @@ fn run(
             return runtime.block_on(member::run(id, &settings.cluster, log, machine));
         }
         let network = settings.cluster.clone();
-        let raft =
-            runtime.block_on(Raft::new(1, Arc::clone(&config), network, log, machine.clone()))?;
+        let raft = runtime.block_on(log.start(1, Arc::clone(&config), network, machine.clone()))?;
         let node = Node { runtime, raft, machine };
         runtime.block_on(node.lead())?;
         nodes.push(node);

@@ -22,7 +22,7 @@ async fn a_log_that_ends_before_its_purge_mark_goes_there_and_back() {
     store.blocking_append((0..5).map(|index| blank_ent(1, 1, index))).await.unwrap();
     drop(store);
 
-    let mut log = builder().import_from(&old, open).await.unwrap();
+    let mut log = builder().allow_lossy_codec().import_from(&old, open).await.unwrap();
     let ends = log.get_log_state().await.unwrap();
     assert_eq!((ends.last_purged_log_id, ends.last_log_id), (Some(mark), Some(mark)));
     log.close().await.unwrap();

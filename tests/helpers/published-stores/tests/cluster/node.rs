@@ -69,11 +69,11 @@ impl<S: Store> Node<S> {
             LogStore::<S::Types, Json>::builder(dir.join("log.fastlog")).other_tables_to(&state);
 
         if program == Program::OnFastLog {
-            let mut log = builder.import_from(old, open).await?;
+            let mut log = builder.allow_lossy_codec().import_from(old, open).await?;
             let store = S::open(state).await?;
             let (_, machine) = Adaptor::new(store.clone());
             let held = held::<S>(&mut log).await;
-            let raft = Raft::new(id, config, network, log.clone(), machine).await?;
+            let raft = log.start_raft(Raft::new, id, config, network, machine).await?;
             return Ok((Node { raft, store, fastlog: Some(log) }, held));
         }
         if program == Program::Back {

@@ -1,0 +1,40 @@
+//! Starts Raft on any of the example's log stores.
+
+use std::sync::Arc;
+
+use anyhow::Result;
+use openraft::Config;
+use openraft::storage::RaftLogStorage;
+use raftlog_openraft::{Codec, LogStore};
+
+use crate::machine::Machine;
+use crate::network::Network;
+use crate::redb_log::RedbLog;
+use crate::types::{Raft, Types};
+
+pub trait StartRaft: RaftLogStorage<Types> + Sized {
+    async fn start(
+        self,
+        id: u64,
+        config: Arc<Config>,
+        network: Network,
+        machine: Machine,
+    ) -> Result<Raft> {
+        Ok(Raft::new(id, config, network, self, machine).await?)
+    }
+}
+
+impl StartRaft for RedbLog {}
+
+/// FastLog needs the node's id, to tell a restarted follower from a restarted leader.
+impl<K: Codec> StartRaft for LogStore<Types, K> {
+    async fn start(
+        self,
+        id: u64,
+        config: Arc<Config>,
+        network: Network,
+        machine: Machine,
+    ) -> Result<Raft> {
+        Ok(self.start_raft(Raft::new, id, config, network, machine).await?)
+    }
+}
