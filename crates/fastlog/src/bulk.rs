@@ -109,6 +109,7 @@ impl BulkWriter {
             bulk: true,
             meter: None,
             size_limit: None,
+            neighbours: None,
         };
         let Opened { writer, lock, .. } = opener.create()?;
         Ok(BulkWriter {

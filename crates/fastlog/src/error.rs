@@ -252,6 +252,41 @@ pub enum Refusal {
     /// The group has reached the highest possible index.
     #[error("no index is left")]
     NoIndexLeft,
+    /// The batch would remove a committed entry, or change its term.
+    #[error(
+        "entry {index} of group {} is committed, and the batch would remove it or change its term. \
+         Append only the entries that the log lacks. To discard committed entries, lower the commit \
+         index in the same batch",
+        group.0
+    )]
+    Committed {
+        /// The group.
+        group: GroupNo,
+        /// The first such entry.
+        index: LogIndex,
+    },
+    /// A new log would be beside a redb file, or beside the placeholder of another log.
+    #[error(
+        "expected no other Raft log beside a new log, found the redb file or placeholder {}. If that \
+         is this node's log, correct the path, or convert it with `raftlog migrate DIR --to fastlog \
+         --in-place`: with an empty log the node could vote twice. If it is not, pass it to \
+         `Options::beside`, or add `beside_other_logs`",
+        found.display()
+    )]
+    OtherLog {
+        /// The file.
+        found: PathBuf,
+    },
+    /// The placeholder at the path of the old log leads to another FastLog.
+    #[error(
+        "the placeholder of the old log shows that this node's log is {}. Open that log, or move it \
+         to the path that the application uses",
+        fastlog.display()
+    )]
+    MovedElsewhere {
+        /// The FastLog to which the placeholder leads.
+        fastlog: PathBuf,
+    },
 }
 
 impl From<TooLarge> for Refusal {

@@ -21,13 +21,15 @@
 // The map of the crate. Each row uses only the rows below it.
 //
 //   log, bulk          the entry points: a running log, and the writer for conversions
-//   extended_options   options that open a log with an archive or a size limit
+//   extended_options   options that open a log with an archive, a size limit or known neighbours
 //   running/           a log that many threads share. Its `mod.rs` follows an append to its sync
 //   write/             frames onto the disk, and the space for them
 //   read/              entries from memory or from the files; a log that is only read
 //   replay/            from the files to the tables. Its `mod.rs` follows a recovery
 //   tables/            what each group has, and where; batches
 //   files/             segments, the anchor, syncs and the archive
+//   neighbours         the files beside a new log that may be the node's real log
+//   placeholder, paths the file at the path of an old log, and the paths in it
 //   options, counters  what a caller chooses, and what it can monitor
 //   limits             the permitted range of each option
 //   support/           locks, the clock, watermarks and events
@@ -43,7 +45,12 @@ pub mod format;
 #[doc(hidden)]
 pub mod limits;
 mod log;
+mod neighbours;
 mod options;
+#[doc(hidden)]
+pub mod paths;
+#[doc(hidden)]
+pub mod placeholder;
 pub mod policy;
 mod read;
 mod replay;

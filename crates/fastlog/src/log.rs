@@ -3,11 +3,12 @@
 //! A log's mode (its durability level, strategy and flush policy) determines when an operation is
 //! acknowledged. With the memory-first strategy, an operation is acknowledged before it is written.
 
-mod old_log;
+mod old_log_stamp;
 mod opening;
+mod replacing;
 
-pub use old_log::OldLogStamp;
-pub use opening::REDB_LAYOUT_KEY;
+pub use old_log_stamp::OldLogStamp;
+pub use replacing::REDB_LAYOUT_KEY;
 
 use std::fmt;
 use std::sync::Arc;

@@ -26,6 +26,7 @@ use crate::format::{
     Anchor, ChainHead, FRAMES_OFFSET, FramePlace, LogUid, Masked, SectorError, SegmentNo, Sequence,
     Settings,
 };
+use crate::neighbours::Neighbours;
 use crate::options::Options;
 use crate::policy::Durability;
 use crate::replay::recovery::{Case, Verdict, judge};
@@ -63,6 +64,8 @@ pub(crate) struct Opener<'a> {
     pub(crate) bulk: bool,
     pub(crate) meter: Option<Arc<SyncMeter>>,
     pub(crate) size_limit: Option<u64>,
+    /// `None` for a copy, which is written beside its source.
+    pub(crate) neighbours: Option<&'a Neighbours>,
 }
 
 impl Opener<'_> {
@@ -127,12 +130,18 @@ impl Opener<'_> {
         }
     }
 
+    fn check_neighbours(&self) -> Result<(), Error> {
+        let Some(neighbours) = self.neighbours else { return Ok(()) };
+        neighbours.check(self.vfs.as_ref(), self.dir)
+    }
+
     /// Creates a log. The directory must be missing or empty.
     pub(crate) fn create(&self) -> Result<Opened, Error> {
         match self.paths()? {
-            Some(paths) if paths.is_empty() => {}
+            Some(paths) if paths.is_empty() => self.check_neighbours()?,
             Some(_) => return Err(Error::NotEmpty { path: self.dir.to_owned() }),
             None => {
+                self.check_neighbours()?;
                 match self.vfs.create_dir(self.dir) {
                     // Another process created the directory first. That is harmless, because only
                     // one of the two processes can create the anchor below.

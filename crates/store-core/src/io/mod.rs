@@ -7,7 +7,7 @@ pub mod handover;
 pub mod lock;
 mod next_pieces;
 pub mod packing;
-pub mod paths;
+pub use raftlog_fastlog::paths;
 pub mod prefetch;
 pub(crate) mod reader_lock;
 pub mod shell;

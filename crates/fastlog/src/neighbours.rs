@@ -1,0 +1,82 @@
+//! Refuses to create a log if the node's real log may be somewhere else. A wrong path or a disk that is
+//! not mounted would otherwise give the node an empty log, with which it could vote twice in one term.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use crate::error::{Error, Refusal};
+use crate::paths::is_same_place;
+use crate::placeholder::{self, Contents};
+use raftlog_model::IoError;
+use raftlog_vfs::os::OsFs;
+use raftlog_vfs::{Vfs, parent_of};
+
+/// Follows the name of a store that an import has retired, and may be followed by a number.
+const IMPORTED_SUFFIX: &str = ".imported";
+
+/// What the application has declared about the files beside its log.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Neighbours {
+    /// Files that are not this node's log.
+    pub(crate) named: Vec<PathBuf>,
+    pub(crate) allows_other_logs: bool,
+    /// The path of the log that the FastLog replaces. Its directory is searched too.
+    pub(crate) old_log: Option<PathBuf>,
+}
+
+impl Neighbours {
+    /// Checks that a log may be created in `new`.
+    pub(crate) fn check(&self, vfs: &dyn Vfs, new: &Path) -> Result<(), Error> {
+        let mut dirs = vec![parent_of(new)];
+        dirs.extend(self.old_log.as_deref().map(parent_of));
+        dirs.dedup();
+        for dir in dirs {
+            let paths = match vfs.list(dir) {
+                Ok(paths) => paths,
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                Err(error) => return Err(IoError::new("list", dir, error).into()),
+            };
+            for path in paths {
+                self.check_file(vfs, path, new)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A [`Vfs`] cannot resolve links, so paths are resolved on the real file system. Paths that do not
+    /// exist there are compared as they are spelled.
+    fn check_file(&self, vfs: &dyn Vfs, path: PathBuf, new: &Path) -> Result<(), Error> {
+        let is_named = self.named.iter().any(|named| is_same_place(&OsFs, named, &path));
+        if is_named || is_retired(&path) {
+            return Ok(());
+        }
+        // The application cannot have kept its log in a file that it cannot read.
+        let Ok(head) = placeholder::read_head(vfs, &path) else { return Ok(()) };
+        if let Some(found) = Contents::parse(&OsFs, &path, &head)
+            && is_same_place(&OsFs, &found.fastlog, new)
+        {
+            return Err(lost_log(&path));
+        }
+        // A placeholder has this magic number too.
+        if head.starts_with(&placeholder::MAGIC) && !self.allows_other_logs {
+            return Err(Refusal::OtherLog { found: path }.into());
+        }
+        Ok(())
+    }
+}
+
+/// The error for a `placeholder` whose log is missing.
+pub(crate) fn lost_log(placeholder: &Path) -> Error {
+    Error::NotFound {
+        path: placeholder.to_owned(),
+        reason: "this placeholder shows that the node has had a FastLog, but the FastLog is missing. \
+                 Check its path, mount its disk or restore a backup: with an empty log the node could \
+                 vote twice",
+    }
+}
+
+fn is_retired(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let without_number = name.trim_end_matches(|last: char| last.is_ascii_digit() || last == '.');
+    without_number.ends_with(IMPORTED_SUFFIX)
+}
