@@ -26,7 +26,7 @@ use crate::running::watchers::Watcher;
 use crate::support::threads::{Mutex, lock};
 use crate::support::watermarks::{OpNo, Watermarks};
 use crate::tables::batch::Batch;
-use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState, Term};
+use raftlog_model::{Entry, GroupId, HardState, IndexRange, LogIndex, LogState, Term};
 
 /// A log for many Raft groups in one directory. Share it by reference or in an `Arc`; all methods
 /// may be called at the same time, and readers do not wait for disk writes.
@@ -102,6 +102,25 @@ impl FastLog {
         Ok(number)
     }
 
+    /// Like [`FastLog::create_group`], but the group begins with the term, the vote and the commit
+    /// index of `hard`. No crash leaves the group without them, so a replica that is created again
+    /// with the HardState of its tombstone cannot vote twice.
+    ///
+    /// # Errors
+    /// As [`FastLog::create_group`].
+    pub fn create_group_with_hard_state(
+        &self,
+        id: &GroupId,
+        hard: &HardState,
+    ) -> Result<GroupNo, Error> {
+        let number = self.core.reserve_group(id)?;
+        let mut batch = Batch::new();
+        batch.name_group(number, id, None, &[])?;
+        batch.hard_state(number, hard)?;
+        self.write(batch)?;
+        Ok(number)
+    }
+
     /// A number for the new group `id`. The group exists once a batch has named it, and that batch may
     /// also give the group its first state.
     ///
@@ -141,8 +160,8 @@ impl FastLog {
     /// if a batch depends on an earlier one, wait for the earlier batch to succeed before you
     /// submit the later one.
     ///
-    /// The compiler does not warn if the ticket is unused, because some tickets may be dropped. An
-    /// unawaited batch is written in the background, but is not acknowledged.
+    /// A batch whose ticket is dropped is written in the background, but is not acknowledged, so the
+    /// compiler warns of an unused ticket. For a commit index, use [`FastLog::submit_commit_index`].
     ///
     /// # Errors
     /// `Refused` (nothing was changed); `Io` if the disk is full, or if the queue was full and
@@ -151,6 +170,17 @@ impl FastLog {
     pub fn submit(&self, batch: Batch) -> Result<Ticket, Error> {
         let receipt = self.core.submit(batch)?;
         Ok(Ticket::new(&self.core, receipt))
+    }
+
+    /// Submits a group's commit index without a ticket, because Raft can recover a lost commit index.
+    /// It is written with the next flush; see [`Batch::commit_index`].
+    ///
+    /// # Errors
+    /// As [`FastLog::submit`]. If the write fails, the next `sync` or `close` returns the error.
+    pub fn submit_commit_index(&self, group: GroupNo, index: LogIndex) -> Result<(), Error> {
+        let mut batch = Batch::new();
+        batch.commit_index(group, index);
+        self.submit(batch).map(drop)
     }
 
     /// Like [`FastLog::submit`], for a caller that submits many batches before it waits. The batch is

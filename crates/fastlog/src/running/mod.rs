@@ -30,6 +30,7 @@
 //! | `state` | The data under the lock, and the rules that involve several of its parts |
 //! | `queue` | The batches that wait for a flush, and when that flush is due. `hold` delays it for a caller that submits many batches |
 //! | `pending` | The state of each group after all accepted batches, against which new ones are checked |
+//! | `committed` | The rule that a batch keeps the committed entries |
 //! | `progress` | How far the operations have got, and which have failed |
 //! | `waiters` | The threads and callbacks that wait for operations (`watchers`), and how they share a sync (`group_commit`, `callback_commit`) |
 //! | `disk_space` | The room on the disk between two measurements |
@@ -39,6 +40,7 @@
 
 mod callback_commit;
 mod chore;
+mod committed;
 pub(crate) mod core;
 mod disk_space;
 mod group_commit;

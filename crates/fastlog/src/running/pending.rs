@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::error::Refusal;
 use crate::format::{GroupNo, TooLarge};
 use crate::options::Options;
+use crate::running::committed::{GroupPosition, RemovedEntries};
 use crate::support::group_map::GroupMap;
 use crate::support::watermarks::{GroupOps, OpNo, Watermarks};
 use crate::tables::batch::{Batch, Change, Effect, GroupExtent, StatePart};
@@ -159,10 +160,22 @@ impl PendingGroups {
         Ok(group)
     }
 
-    /// Whether a batch must wait until the tables show earlier batches of its groups. A compaction
-    /// names the term of an entry, which only the tables have. A deferred operation needs everything
-    /// but the hard state.
-    pub(super) fn must_wait_for_tables(&self, batch: &Batch, visible: OpNo) -> bool {
+    /// The position of a group after all accepted batches.
+    fn position(&self, group: GroupNo, tables: &Tables) -> GroupPosition {
+        let pending = self.groups.get(group).map(|tracked| &tracked.pending);
+        let extent = pending.and_then(|pending| pending.extent);
+        let hard = pending.and_then(|pending| pending.hard.as_deref());
+        let hard = hard.or_else(|| tables.group(group).map(|group| &group.hard));
+        GroupPosition {
+            extent: extent.unwrap_or_else(|| tables.extent(group)),
+            commit: hard.and_then(|hard| hard.commit),
+        }
+    }
+
+    /// Whether a batch must wait until the tables show earlier batches of its groups. Only the tables
+    /// have the terms of entries, which a compaction and the replacement of committed entries need. A
+    /// deferred operation needs everything but the hard state.
+    pub(super) fn must_wait_for_tables(&self, batch: &Batch, tables: &Tables, visible: OpNo) -> bool {
         batch.effects.as_slice().iter().any(|Effect { group, change }| {
             let pending = || self.groups.get(*group).map(|tracked| &tracked.pending);
             let needed_op = match change {
@@ -170,7 +183,11 @@ impl PendingGroups {
                 Change::Deferred(_) => {
                     pending().map(|pending| pending.entries_op.max(pending.state_op))
                 }
-                _ => None,
+                _ => {
+                    let Some(first) = change.first_replaced() else { return false };
+                    let is_hidden = pending().is_some_and(|pending| pending.entries_op > visible);
+                    return is_hidden && self.position(*group, tables).committed_from(first).is_some();
+                }
             };
             needed_op.is_some_and(|op| op > visible)
         })
@@ -219,9 +236,12 @@ impl PendingGroups {
     fn check_effects(&mut self, batch: &mut Batch, context: &Context) -> Result<Checked, Refusal> {
         let mut checked = Checked::default();
         let mut changes = GroupChanges::default();
+        let tables = context.tables;
+        let removed = RemovedEntries::of(batch, |group| self.position(group, tables));
         for effect in batch.effects.as_slice() {
             self.check_effect(effect, context, &mut checked, &mut changes)?;
         }
+        removed.check(batch, tables, |group| self.position(group, tables))?;
         self.add_hard_states(batch)?;
         let count = (self.count + changes.added).saturating_sub(changes.removed);
         // A log that already has more groups than the limit may keep them, but may not gain more.

@@ -177,7 +177,7 @@ impl State {
         !self.must_wait_to_check_size(batch)
             && self.queue.has_room_for(batch)
             && self.fits_on_disk(batch)
-            && !self.pending.must_wait_for_tables(batch, self.last_visible())
+            && !self.pending.must_wait_for_tables(batch, &self.tables, self.last_visible())
     }
 
     /// Checks a batch, assigns it an operation number and a position in the log, and queues it. In

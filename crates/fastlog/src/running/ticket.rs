@@ -28,6 +28,7 @@ use crate::support::watermarks::OpNo;
 /// to wait for (accepted, written or durable): [`Ticket::wait_for`] blocks, [`Ticket::wait_until`]
 /// blocks until a deadline, [`Ticket::when`] calls a callback, and [`Ticket::reaching`] returns a
 /// future that works with any executor.
+#[must_use = "the batch is not acknowledged until its ticket is awaited; use `let _ =` if it may be lost"]
 pub struct Ticket {
     core: Arc<Core>,
     receipt: Receipt,
@@ -183,6 +184,7 @@ struct Reached {
 
 /// A future that is ready when an operation has reached the requested mark or has failed. Any
 /// executor can poll it.
+#[must_use = "the batch is not acknowledged until this future is ready"]
 pub struct Reaching {
     shared: Arc<Mutex<Reached>>,
     /// Hands the batch's error to the log if the future is dropped without having returned it.

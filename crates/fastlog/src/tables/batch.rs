@@ -16,7 +16,7 @@ use std::sync::Arc;
 use crate::error::Refusal;
 use crate::format::{GroupNo, Payload, check_candidate, check_snapshot, len_of};
 use crate::tables::base_bytes::{key_bytes, name_bytes, snapshot_bytes};
-pub(crate) use crate::tables::batch::deferred::{Deferred, DeferredOp};
+pub(crate) use crate::tables::batch::deferred::{Deferred, DeferredOp, UNKNOWN_TERM};
 pub(crate) use crate::tables::batch::extent::GroupExtent;
 use raftlog_model::{
     Entry, GroupId, HardState, IndexRange, LogId, LogIndex, SnapshotNote, StableValue, Term, Vote,
@@ -87,6 +87,16 @@ pub(crate) enum Change {
 }
 
 impl Change {
+    /// The index from which an append or a truncation removes the existing entries.
+    #[inline]
+    pub(crate) fn first_replaced(&self) -> Option<LogIndex> {
+        match self {
+            Change::Append(range) => Some(range.first()),
+            Change::Truncate(first) => Some(*first),
+            _ => None,
+        }
+    }
+
     /// Whether the log must add a record with the group's whole hard state to the batch.
     pub(crate) fn needs_hard_state_record(&self) -> bool {
         matches!(self, Change::SetVote(_) | Change::SetCommit(_) | Change::Clear)
@@ -214,11 +224,11 @@ impl Batch {
     /// are removed, because in Raft a leader overwrites conflicting entries.
     ///
     /// Unlike an insert into a table, this removes the later entries even if the new ones equal those
-    /// in the log, and even if they are committed. So a follower must skip the entries that it has
-    /// already.
+    /// in the log, so a follower skips the entries that it has already. The log refuses a batch after
+    /// which a committed entry would be missing or have another term ([`Refusal::Committed`]).
     ///
     /// The log refuses an append that would leave a hole, or that begins at a compacted index. A group
-    /// that has no entries and was never compacted may begin at any index. Terms are not checked.
+    /// that has no entries and was never compacted may begin at any index.
     ///
     /// # Errors
     /// `NotConsecutive`, or `TooLarge` for an entry that the format cannot hold. The batch is left
@@ -245,7 +255,8 @@ impl Batch {
     }
 
     /// Removes all entries from `first_removed` on. It is not an error if there are none, but the
-    /// batch is refused if `first_removed` is compacted. See also [`Batch::clear`].
+    /// batch is refused if `first_removed` is compacted, or if a committed entry would be missing
+    /// after the batch. See also [`Batch::clear`].
     pub fn truncate(&mut self, group: GroupNo, first_removed: LogIndex) {
         self.payload.truncation(group, first_removed);
         self.effects.push(group, Change::Truncate(first_removed));
@@ -309,8 +320,9 @@ impl Batch {
     /// newer one. If the start of the log moves and the group has a lower commit index, that is raised
     /// to the snapshot's index. A commit index of `None` stays.
     ///
-    /// The log does not check the snapshot against the commit index or against an earlier snapshot. An
-    /// entry that was converted without its term has the term 0, and matches every snapshot.
+    /// The batch is refused if it would remove committed entries after the snapshot. The log does not
+    /// check the snapshot against an earlier snapshot. An entry that was converted without its term
+    /// has the term 0, and matches every snapshot.
     ///
     /// With disk first, [`FastLog::submit`](crate::FastLog::submit) first waits until the group's
     /// earlier batches are written.

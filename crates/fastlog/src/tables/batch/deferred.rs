@@ -7,7 +7,7 @@ use crate::format::{GroupNo, Payload};
 use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, SnapshotNote, StableMap, Term};
 
 /// The term of an entry that was converted from a log in which raftlog could not read the terms.
-const UNKNOWN_TERM: Term = Term(0);
+pub(crate) const UNKNOWN_TERM: Term = Term(0);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Deferred {
@@ -64,7 +64,8 @@ impl Batch {
     ) -> Result<Batch, Refusal> {
         let mut batch = Batch::new();
         if state.compacted.is_none() && state.snapshot.is_none() {
-            batch.truncate(group, LogIndex(0));
+            batch.payload.truncation(group, LogIndex(0));
+            batch.effects.push(group, Change::Clear);
             return Ok(batch);
         }
         batch.payload.group_removal(group);
