@@ -121,6 +121,7 @@ fn the_anchor_has_the_documented_bytes() {
             flush: Flush::Batch { threshold_entries: 1000, interval: Duration::from_millis(100) },
             segment_bytes: 64 << 20,
         },
+        default_level: None,
         created_unix_ms: 1_764_000_000_000,
         created_by: "raftlog 0.1.0".to_owned(),
     };

@@ -87,8 +87,8 @@ impl Clock for FixedClock {
 }
 
 impl BulkWriter {
-    /// Begins a store in `dir`, which must be missing or empty. The store records `options` as its
-    /// defaults. `created` is the creation time, measured from the Unix epoch.
+    /// Begins a store in `dir`, which must be missing or empty. A level in `options` becomes the
+    /// store's default. `created` is the creation time, measured from the Unix epoch.
     ///
     /// # Errors
     /// `NotEmpty`, `Io`.

@@ -170,21 +170,6 @@ mod tests {
     }
 
     #[test]
-    fn settings_recorded_in_a_log_are_clamped() {
-        let threshold_entries = u32::MAX;
-        let interval = Duration::from_millis(u64::from(u32::MAX));
-        let default = Options::default().settings(None);
-        let recorded = Settings { flush: Flush::Batch { threshold_entries, interval }, ..default };
-        let Flush::Batch { threshold_entries, interval } =
-            Options::default().settings(Some(recorded)).flush
-        else {
-            panic!("the flush policy has changed")
-        };
-        assert_eq!(u64::from(threshold_entries), BATCH_ENTRIES_LIMIT.most);
-        assert_eq!(interval, Duration::from_millis(BATCH_MS.most));
-    }
-
-    #[test]
     fn options_are_clamped_and_their_defaults_are_in_range() {
         let options_with = |value: u64| Options {
             segment_bytes: Some(value),

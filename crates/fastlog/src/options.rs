@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::format::{LogUid, Settings};
+use crate::format::{Anchor, LogUid, Settings};
 use crate::limits::{
     BATCH_ENTRIES_LIMIT, BATCH_MS, ENTRY_BYTES, FILL_STEP_BYTES, GROUPS, MEMORY_BYTES, OPEN_FILES,
     PREFETCH_BYTES, QUEUE_BYTES_LIMIT, QUEUE_ENTRIES_LIMIT, SEGMENT_BYTES_LIMIT,
@@ -81,20 +81,19 @@ pub enum Stepping {
     Caller,
 }
 
-/// How a log is created or opened. A log records its `level`, `strategy`, `flush` and
-/// `segment_bytes`. If one of these options is `None`, an existing log uses its recorded value, and
-/// a new log uses the default. Otherwise the given value is recorded for the next open. Numbers are
-/// clamped to their limits.
+/// How a log is created or opened. The mode of an earlier start has no effect. Numbers are clamped to
+/// their limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Durability level. The default is 1 (high).
+    /// Durability level. The default is 1 (high), unless the log was converted with
+    /// `raftlog migrate --durability`, which records another default.
     pub level: Option<Durability>,
     /// Strategy. The default is disk first.
     pub strategy: Option<Strategy>,
     /// Flush policy. The default is immediate.
     pub flush: Option<Flush>,
-    /// Size at which a segment is full, 16 KiB to 1 GiB. The default is 64 MiB. On a small disk,
-    /// segments end earlier.
+    /// Size at which a segment is full, 16 KiB to 1 GiB. The default is the size of the last start,
+    /// and 64 MiB for a new log. On a small disk, segments end earlier.
     pub segment_bytes: Option<u64>,
     /// Whether segments are zero-filled in advance. At levels 0 and -1, the step size is capped at
     /// 64 KiB.
@@ -182,21 +181,15 @@ impl Options {
         self
     }
 
-    /// The settings that a log records. Each option that is `None` takes its value from `recorded`,
-    /// the settings of an existing log. A new log has none, and gets the defaults. The values are
-    /// clamped to their limits.
-    pub(super) fn settings(&self, recorded: Option<Settings>) -> Settings {
-        let recorded = recorded.unwrap_or(Settings {
-            level: Durability::High,
-            strategy: Strategy::DiskFirst,
-            flush: Flush::Immediate,
-            segment_bytes: SEGMENT_BYTES,
-        });
-        let segment_bytes = self.segment_bytes.unwrap_or(recorded.segment_bytes);
+    /// The settings with which a log runs, clamped to their limits. A new log has no `anchor`.
+    pub(super) fn settings(&self, anchor: Option<&Anchor>) -> Settings {
+        let default_level = anchor.and_then(|anchor| anchor.default_level);
+        let last_segment_bytes = anchor.map(|anchor| anchor.settings.segment_bytes);
+        let segment_bytes = self.segment_bytes.or(last_segment_bytes).unwrap_or(SEGMENT_BYTES);
         Settings {
-            level: self.level.unwrap_or(recorded.level),
-            strategy: self.strategy.unwrap_or(recorded.strategy),
-            flush: limited_flush(self.flush.unwrap_or(recorded.flush)),
+            level: self.level.or(default_level).unwrap_or(Durability::High),
+            strategy: self.strategy.unwrap_or(Strategy::DiskFirst),
+            flush: limited_flush(self.flush.unwrap_or(Flush::Immediate)),
             segment_bytes: SEGMENT_BYTES_LIMIT.within(segment_bytes),
         }
     }

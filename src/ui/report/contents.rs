@@ -39,7 +39,7 @@ pub struct Inspected {
     /// For an application's log: which rollback from FastLog will work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rollback: Option<Rollback>,
-    /// For a FastLog: the durability level with which it opens, which is -1, 0 or 1.
+    /// For a FastLog: the durability level with which it was last opened, which is -1, 0 or 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) durability: Option<i8>,
     /// The stores that a rollback from FastLog needs; absent if the node has imported none.

@@ -37,7 +37,7 @@ pub(crate) struct VerdictWithStart {
     /// Present if no record shows whether the entries before the first one were compacted or lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     compaction_unchecked: bool,
-    /// For a FastLog: the durability level with which it opens, which is -1, 0 or 1.
+    /// For a FastLog: the durability level with which it was last opened, which is -1, 0 or 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     durability: Option<i8>,
     /// What can be done. `repair --in-place` carries out the first option.

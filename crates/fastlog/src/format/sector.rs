@@ -29,6 +29,10 @@ const FLAG_RECYCLED: u32 = 1;
 /// The only flag of an anchor slot.
 const FLAG_CLEAN: u32 = 1;
 
+const DEFAULT_LEVEL_AT: usize = 75;
+/// The default levels, by their codes.
+const DEFAULT_LEVELS: [Option<Durability>; 4] =
+    [None, Some(Durability::Low), Some(Durability::Mid), Some(Durability::High)];
 const CREATED_BY_AT: usize = 96;
 const CREATED_BY_BYTES: usize = 64;
 const BASE_SEGMENT_AT: usize = 160;
@@ -117,8 +121,8 @@ pub struct SyncSlot {
     pub sync_point: Sequence,
 }
 
-/// The options that the anchor of a log records. They apply unless the caller overrides them when
-/// opening the log.
+/// The mode and the segment size with which a log runs. The anchor records those of the last start.
+/// Only the segment size carries over to the next start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
     /// Durability level.
@@ -146,8 +150,10 @@ pub struct Anchor {
     pub sync_point: Sequence,
     /// Whether the log was closed: it ends at the sync point, and nothing was written after that.
     pub clean: bool,
-    /// The recorded options.
+    /// The settings of the last start.
     pub settings: Settings,
+    /// The level of a start that sets none, if the conversion that wrote the log has chosen one.
+    pub default_level: Option<Durability>,
     /// When the store was created, in milliseconds since 1970.
     pub created_unix_ms: u64,
     /// Program and version that created the store.
@@ -253,6 +259,11 @@ impl Anchor {
             sector.put(76, &threshold_entries.to_le_bytes());
             sector.put(80, &ms.to_le_bytes());
         }
+        for (code, level) in (0..).zip(DEFAULT_LEVELS) {
+            if level == self.default_level {
+                sector.put(DEFAULT_LEVEL_AT, &[code]);
+            }
+        }
         sector.put(88, &self.created_unix_ms.to_le_bytes());
         let text = self.created_by.as_bytes();
         sector.put(CREATED_BY_AT, text.get(..CREATED_BY_BYTES).unwrap_or(text));
@@ -280,6 +291,7 @@ impl Anchor {
             sync_point: Sequence(sector.u64_at(56)),
             clean: sector.u32_at(FLAGS_AT) & FLAG_CLEAN != 0,
             settings: sector.settings()?,
+            default_level: sector.default_level()?,
             created_unix_ms: sector.u64_at(88),
             created_by: sector.created_by(),
         })
@@ -406,6 +418,12 @@ impl Sector {
         Ok(Settings { level, strategy, flush, segment_bytes: self.u64_at(64) })
     }
 
+    fn default_level(&self) -> Result<Option<Durability>, SectorError> {
+        let [code] = self.array(DEFAULT_LEVEL_AT);
+        let level = DEFAULT_LEVELS.get(usize::from(code)).copied();
+        level.ok_or(SectorError::Field { what: LEVEL, value: u64::from(code) })
+    }
+
     fn created_by(&self) -> String {
         let text: [u8; CREATED_BY_BYTES] = self.array(CREATED_BY_AT);
         String::from_utf8_lossy(&text).trim_end_matches('\0').to_owned()
@@ -444,6 +462,7 @@ mod tests {
                 },
                 segment_bytes: 64 << 20,
             },
+            default_level: Some(Durability::Mid),
             created_unix_ms: 1_764_000_000_000,
             created_by: "raftlog 0.1.0".to_owned(),
         }

@@ -182,6 +182,8 @@ impl Opener<'_> {
             sync_point: Sequence(0),
             clean: false,
             settings,
+            // The level of an application applies only to its own start.
+            default_level: if self.bulk { self.options.level } else { None },
             created_unix_ms: u64::try_from(wall).unwrap_or(u64::MAX),
             created_by: concat!("raftlog ", env!("CARGO_PKG_VERSION")).to_owned(),
         };
@@ -235,7 +237,7 @@ impl Opener<'_> {
         };
         let spares = files.take_spares(&mut segments, anchor.newest)?;
         let recorded = anchor.settings;
-        let settings = self.options.settings(Some(recorded));
+        let settings = self.options.settings(Some(&anchor));
         let looked = self.clock.monotonic();
 
         // 2. Replay the segments in use, until a frame is missing or invalid.
@@ -261,7 +263,7 @@ impl Opener<'_> {
             self.finish_creation(&mut writer)?;
         }
         if settings != recorded {
-            // Record the settings for the next open, and for tools to display.
+            // Tools display the mode, and the next start keeps the segment size.
             writer.syncs.update_anchor(|anchor| anchor.settings = settings)?;
         }
 

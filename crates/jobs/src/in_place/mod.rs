@@ -125,7 +125,9 @@ impl Conversion {
         if *to != Format::FastLog || log.store.format() != Format::FastLog {
             return false;
         }
-        let has_durability = durability.is_none() || *durability == log.store.durability();
+        let default_level = log.store.default_durability().unwrap_or_default();
+        let has_durability = durability
+            .is_none_or(|level| level == default_level && Some(level) == log.store.durability());
         let has_path =
             self.target.as_ref().is_none_or(|path| is_same_place(fs, path, &log.description.store));
         let has_state = self.other_tables_to.as_ref().is_none_or(|path| {

@@ -130,7 +130,7 @@ fn sink_options(
             Some(origin) => origin.tables,
             None => RedbSchema::default(),
         },
-        durability: request.durability,
+        durability: request.durability.or(store.default_durability()),
         page_bytes: store.page_bytes(),
         segment_bytes: store.segment_bytes(),
     })

@@ -209,9 +209,14 @@ pub trait Store: LogSource + RecordScan {
     fn encoding_doubt(&self) -> Option<String> {
         None
     }
-    /// The durability with which a FastLog opens.
+    /// The durability with which a FastLog was last opened.
     #[doc(hidden)]
     fn durability(&self) -> Option<Durability> {
+        None
+    }
+    /// The durability that a conversion has recorded for the starts of a FastLog that set none.
+    #[doc(hidden)]
+    fn default_durability(&self) -> Option<Durability> {
         None
     }
     /// What the reader of a redb file has not understood.

@@ -138,7 +138,7 @@ pub trait Salvage {
     fn segment_bytes(&self) -> Option<u64> {
         None
     }
-    /// For FastLog: the durability level with which the log is opened.
+    /// For FastLog: the default level that a conversion has recorded, which the repaired log keeps.
     fn durability(&self) -> Option<Durability> {
         None
     }

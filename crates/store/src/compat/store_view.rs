@@ -101,6 +101,10 @@ impl Store for StoreView {
         self.store.durability()
     }
 
+    fn default_durability(&self) -> Option<Durability> {
+        self.store.default_durability()
+    }
+
     fn unsplit(&self) -> Option<&dyn Store> {
         self.store.unsplit()
     }

@@ -110,9 +110,11 @@ impl FastLogStore {
         let Some(anchor) = self.view.anchor() else { return Vec::new() };
         let Settings { level, strategy, flush, .. } = anchor.settings;
         let version = format!(
-            "format version {}, created by {}, opens at durability {level}, {}",
+            "format version {}, created by {}, last opened at durability {level}, opens at \
+             durability {} unless the application sets one, {}",
             self.view.format(),
             anchor.created_by,
+            anchor.default_level.unwrap_or(Durability::High),
             if anchor.clean { "closed" } else { "not closed" }
         );
         if self.is_of_adapter() {
@@ -238,6 +240,10 @@ impl RecordScan for FastLogStore {
 impl Store for FastLogStore {
     fn durability(&self) -> Option<Durability> {
         self.view.anchor().map(|anchor| anchor.settings.level)
+    }
+
+    fn default_durability(&self) -> Option<Durability> {
+        self.view.anchor()?.default_level
     }
 
     fn own_hard_state(&self, group: &GroupId) -> Option<HardState> {

@@ -53,8 +53,8 @@ pub(super) fn evidence_in(
     Ok((!evidence.is_empty()).then_some(evidence))
 }
 
-/// The level with which the log in `dir` opens, without reading the log. `None` if `dir` has no
-/// valid anchor.
+/// The level with which the log in `dir` was last opened, without reading the log. `None` if `dir`
+/// has no valid anchor.
 pub fn durability_of(fs: &dyn Fs, dir: &Path) -> Option<Durability> {
     let path = dir.join(ANCHOR_FILE);
     let read_slot = |slot: u64| {

@@ -648,7 +648,7 @@ impl Salvage for FastLogSalvage {
     }
 
     fn durability(&self) -> Option<Durability> {
-        self.store.view.anchor().map(|anchor| anchor.settings.level)
+        self.store.view.anchor()?.default_level
     }
 
     fn mended(&self) -> &[Place] {

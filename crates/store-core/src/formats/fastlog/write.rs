@@ -19,8 +19,8 @@ pub struct FastLogSink {
 }
 
 impl FastLogSink {
-    /// Creates a store that will open at the given `durability` level; `None` means level 1. The
-    /// sink's own writes are synced at every level.
+    /// Creates a store that opens at the level `durability` unless the application sets one; `None`
+    /// means level 1. The sink's own writes are synced at every level.
     ///
     /// # Errors
     /// When the directory or its files cannot be created.
