@@ -277,6 +277,7 @@ impl FastLog {
             mark,
             failure: Arc::default(),
             callback: Box::new(callback),
+            only_wakes: false,
         });
     }
 
@@ -430,7 +431,8 @@ impl FastLog {
         self.core.step()
     }
 
-    /// Makes everything durable and records that the log ends here.
+    /// Makes everything durable and records that the log ends here. All callbacks have run when this
+    /// returns. If a callback closes the log, the remaining ones run after that callback.
     ///
     /// # Errors
     /// As [`FastLog::sync`]. After an error, the log may need recovery when it is next opened.

@@ -167,7 +167,7 @@ impl Core {
     /// Writes all accepted batches if possible, and accepts no more.
     pub(crate) fn close(&self, closing: Closing) -> Result<(), Error> {
         // A purge must not touch the files once another process can open them.
-        let _no_purge = self.wait_for_purge();
+        let no_purge = self.wait_for_purge();
         let (mut state, mut guard) = self.wait_for_writer();
         if state.is_closed {
             self.return_writer(state, guard);
@@ -201,6 +201,9 @@ impl Core {
         drop(state.lock.take());
         state.writer = guard.writer.take();
         self.notify(state, Some(&Error::Closed));
+        // A callback on another thread may be waiting for its turn to purge.
+        drop(no_purge);
+        self.wait_for_callbacks();
         flushed.and(synced)
     }
 

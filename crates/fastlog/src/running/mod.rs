@@ -33,6 +33,7 @@
 //! | `committed` | The rule that a batch keeps the committed entries |
 //! | `progress` | How far the operations have got, and which have failed |
 //! | `waiters` | The threads and callbacks that wait for operations (`watchers`), and how they share a sync (`group_commit`, `callback_commit`) |
+//! | `deliveries` | The callbacks that are ready to run, in log order |
 //! | `disk_space` | The room on the disk between two measurements |
 //! | `segments` | The size of each segment |
 //! | `chore` | The kinds of background work, and when their threads wake up |
@@ -42,6 +43,7 @@ mod callback_commit;
 mod chore;
 mod committed;
 pub(crate) mod core;
+mod deliveries;
 mod disk_space;
 mod group_commit;
 mod hold;

@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::policy::Ack;
 use crate::running::core::{Core, Wait};
 use crate::running::state::Receipt;
-use crate::running::watchers::Watcher;
+use crate::running::watchers::{Callback, Watcher};
 use crate::support::watermarks::OpNo;
 
 /// A handle to an accepted batch. Each batch is one operation of the log.
@@ -117,15 +117,22 @@ impl Ticket {
     }
 
     /// Calls `callback` once the operation has reached `mark` or has failed. The callback runs
-    /// immediately, or later on a background thread or a waiting thread. It should be short and
-    /// must not panic. It may use the log.
+    /// immediately, or later on a background thread or a waiting thread.
+    ///
+    /// The callbacks of a log run one at a time and never inside one another, so a slow one delays the
+    /// others, and a callback cannot wait for another callback. Those that are ready run in log order.
+    /// A callback may submit, wait, sync and close. A panic ends only that callback.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
+        self.watch(mark, Box::new(callback), false);
+    }
+
+    fn watch(&self, mark: Ack, callback: Callback, only_wakes: bool) {
         // A callback for `Accepted` is called before the batch can fail.
         if mark > Ack::Accepted {
             self.is_settled.store(true, Ordering::Relaxed);
         }
         let failure = Arc::clone(&self.receipt.failure);
-        self.core.watch(Watcher { op: self.op(), mark, failure, callback: Box::new(callback) });
+        self.core.watch(Watcher { op: self.op(), mark, failure, callback, only_wakes });
     }
 
     /// [`Ticket::when`] as a future. It counts as another ticket: if it is dropped without having
@@ -136,7 +143,7 @@ impl Ticket {
         ticket.is_settled.store(mark == Ack::Accepted, Ordering::Relaxed);
         let future = Reaching { shared: Arc::default(), ticket, mark };
         let shared = Arc::clone(&future.shared);
-        self.when(mark, move |result| {
+        let wake = move |result| {
             let waker = {
                 let mut reached = shared.lock().unwrap_or_else(PoisonError::into_inner);
                 reached.result = Some(result);
@@ -145,7 +152,8 @@ impl Ticket {
             if let Some(waker) = waker {
                 waker.wake();
             }
-        });
+        };
+        self.watch(mark, Box::new(wake), true);
         future
     }
 }

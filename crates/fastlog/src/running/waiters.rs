@@ -2,6 +2,7 @@
 
 use crate::policy::Ack;
 use crate::running::callback_commit::CallbackCommit;
+use crate::running::deliveries::Deliveries;
 use crate::running::group_commit::GroupCommit;
 use crate::running::watchers::Watchers;
 
@@ -16,6 +17,7 @@ pub(super) enum Role {
 
 pub(crate) struct Waiters {
     pub(super) watchers: Watchers,
+    pub(super) deliveries: Deliveries,
     pub(crate) group_commit: GroupCommit,
     /// `None` if the log's own thread never delays a flush for callbacks.
     pub(super) callback_commit: Option<CallbackCommit>,
@@ -35,6 +37,7 @@ impl Waiters {
     ) -> Waiters {
         Waiters {
             watchers: Watchers::default(),
+            deliveries: Deliveries::default(),
             group_commit,
             callback_commit,
             sleepers: 0,

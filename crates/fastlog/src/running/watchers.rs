@@ -2,6 +2,7 @@
 //! finished ones does not visit all the others.
 
 use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use crate::error::Error;
@@ -17,6 +18,9 @@ pub(crate) struct Watcher {
     pub(crate) mark: Ack,
     pub(crate) failure: Arc<Failure>,
     pub(crate) callback: Callback,
+    /// Whether the callback only wakes a task or a thread. It then does not wait for other callbacks,
+    /// because one of them may be waiting for that task.
+    pub(crate) only_wakes: bool,
 }
 
 impl Watcher {
@@ -32,9 +36,19 @@ pub(super) struct Notification {
 }
 
 impl Notification {
+    pub(super) fn op(&self) -> OpNo {
+        self.watcher.op
+    }
+
+    pub(super) fn only_wakes(&self) -> bool {
+        self.watcher.only_wakes
+    }
+
     /// Calls the callback. The caller must not hold the lock, because the callback may use the log.
     pub(super) fn deliver(self) {
-        (self.watcher.callback)(self.result);
+        // A panic must not end a thread of the log, or strand the callbacks of other groups.
+        let call = AssertUnwindSafe(|| (self.watcher.callback)(self.result));
+        let _reported_by_the_panic_hook = catch_unwind(call);
     }
 }
 

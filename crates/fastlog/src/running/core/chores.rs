@@ -181,6 +181,10 @@ impl Core {
     fn serve(self: &Arc<Self>, chore: Chore) {
         while self.work(chore).is_ok() {
             let mut state = self.state();
+            if chore == Chore::Flush && state.waiters.deliveries.needs_thread() {
+                self.run_callbacks(state);
+                continue;
+            }
             // A purge that was requested before the close still runs.
             let owes_purge = chore == Chore::Space && state.purging.is_wanted;
             if state.chore_threads.are_stopping && !owes_purge {

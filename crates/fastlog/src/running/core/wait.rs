@@ -101,7 +101,8 @@ impl Core {
                 return Action::TimeOut;
             }
             // If this thread made the disk calls, a disk that hangs could block it beyond the deadline.
-            if self.stepping == Stepping::Thread {
+            // But a callback may be running on the very thread to which it would leave them.
+            if self.stepping == Stepping::Thread && !state.waiters.deliveries.is_in_callback() {
                 return Action::Delegate;
             }
         }
@@ -160,7 +161,7 @@ impl Core {
         let Wait { op, mark, failure, .. } = wait;
         if !state.waiters.watchers.has(op, mark) {
             let failure = Arc::clone(failure);
-            let watcher = Watcher { op, mark, failure, callback: Box::new(|_| {}) };
+            let watcher = Watcher { op, mark, failure, callback: Box::new(|_| {}), only_wakes: true };
             self.add_watcher(state, watcher).wake();
         }
     }

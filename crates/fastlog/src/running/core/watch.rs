@@ -1,12 +1,16 @@
 //! Serves the callers that do not block: their operations are flushed and synced by the log's own
 //! threads, and their callbacks are called afterwards.
 
+use std::sync::atomic::Ordering;
+
 use super::{Core, Locked};
 use crate::error::Error;
+use crate::options::Stepping;
 use crate::running::chore::Chore;
 use crate::running::state::{Receipt, State};
+use crate::running::waiters::Role;
 use crate::running::watchers::Watcher;
-use crate::support::threads::Condvar;
+use crate::support::threads::{Condvar, current};
 
 /// The sleeping threads that have work because of a new watcher.
 #[must_use]
@@ -21,7 +25,8 @@ impl ThreadsToWake<'_> {
 }
 
 impl Core {
-    /// Adds a watcher. If its operation is already finished, this thread calls it.
+    /// Adds a watcher. If its operation is already finished, this thread calls it, unless a thread
+    /// is running callbacks already.
     pub(crate) fn watch(&self, watcher: Watcher) {
         let mut state = self.state();
         let is_finished = watcher.outcome(&state.progress.marks).is_some();
@@ -72,16 +77,71 @@ impl Core {
     /// Wakes all waiting threads and calls the watchers of finished operations. If the log is
     /// closed or poisoned, all other watchers get the error `broken`.
     pub(super) fn notify(&self, mut state: Locked<'_>, broken: Option<&Error>) {
-        if state.waiters.watchers.is_empty() {
+        if state.waiters.watchers.is_empty() && !state.waiters.deliveries.needs_thread() {
             self.wake(state);
             return;
         }
         let marks = state.progress.marks;
-        let finished = state.waiters.watchers.take_finished(&marks, broken);
-        self.wake(state);
-        for notification in finished {
-            notification.deliver();
+        let mut wakeups = Vec::new();
+        for notification in state.waiters.watchers.take_finished(&marks, broken) {
+            if notification.only_wakes() {
+                wakeups.push(notification);
+            } else {
+                state.waiters.deliveries.add(notification);
+            }
         }
+        let has_callbacks = state.waiters.deliveries.needs_thread();
+        self.wake(state);
+        for wakeup in wakeups {
+            wakeup.deliver();
+        }
+        if has_callbacks {
+            self.run_callbacks(self.state());
+        }
+    }
+
+    /// Runs the callbacks that are ready, unless a thread does that already. That may be this thread,
+    /// further up in its stack.
+    pub(super) fn run_callbacks<'c>(&'c self, mut state: Locked<'c>) {
+        if !state.waiters.deliveries.needs_thread() {
+            return;
+        }
+        state.waiters.deliveries.thread = Some(current().id());
+        // Callbacks may become ready as fast as they run, and this thread has its own work to return to.
+        let mut share = state.waiters.deliveries.ready.len();
+        while let Some(notification) = state.waiters.deliveries.ready.pop_front() {
+            drop(state);
+            notification.deliver();
+            state = self.state();
+            share = share.saturating_sub(1);
+            if share == 0 && self.has_flush_thread(&state) {
+                break;
+            }
+        }
+        state.waiters.deliveries.thread = None;
+        if state.waiters.deliveries.needs_thread() {
+            self.flush_wakeups.fetch_add(1, Ordering::Relaxed);
+            self.chore_is_due.get(Chore::Flush).notify_one();
+        }
+        if state.is_closed {
+            self.wake(state);
+        }
+    }
+
+    /// Whether the thread of [`Chore::Flush`] is still there to run the remaining callbacks.
+    fn has_flush_thread(&self, state: &State) -> bool {
+        self.stepping == Stepping::Thread
+            && !state.chore_threads.are_stopping
+            && self.check_open(state).is_ok()
+    }
+
+    /// Waits until the callbacks of a closed log have run, unless this thread is inside one of them.
+    pub(super) fn wait_for_callbacks(&self) {
+        let mut state = self.state();
+        while state.waiters.deliveries.thread.is_some_and(|thread| thread != current().id()) {
+            state = self.sleep(state, None, Role::Other);
+        }
+        self.run_callbacks(state);
     }
 
     /// Fails all unfinished watchers with `error`, and returns it.
