@@ -62,7 +62,12 @@ impl Options {
 
 impl From<Options> for ExtendedOptions {
     fn from(options: Options) -> ExtendedOptions {
-        ExtendedOptions { options, archive: None, size_limit: None, neighbours: Neighbours::default() }
+        ExtendedOptions {
+            options,
+            archive: None,
+            size_limit: None,
+            neighbours: Neighbours::default(),
+        }
     }
 }
 

@@ -153,7 +153,6 @@ pub const ALL: [Limit; 11] = [
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::format::Settings;
     use crate::options::{Fill, Memory, Options};
     use crate::policy::Flush;
     use std::time::Duration;

@@ -1,11 +1,12 @@
 //! Refuses to create a log if the node's real log may be somewhere else. A wrong path or a disk that is
 //! not mounted would otherwise give the node an empty log, with which it could vote twice in one term.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::error::{Error, Refusal};
-use crate::paths::is_same_place;
+use crate::paths::{is_same_place, with_suffix};
 use crate::placeholder::{self, Contents};
 use raftlog_model::IoError;
 use raftlog_vfs::os::OsFs;
@@ -32,12 +33,14 @@ impl Neighbours {
         dirs.dedup();
         for dir in dirs {
             let paths = match vfs.list(dir) {
-                Ok(paths) => paths,
+                Ok(paths) => BTreeSet::from_iter(paths),
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 Err(error) => return Err(IoError::new("list", dir, error).into()),
             };
-            for path in paths {
-                self.check_file(vfs, path, new)?;
+            for path in &paths {
+                if !is_of_open_sqlite(path, &paths) {
+                    self.check_file(vfs, path, new)?;
+                }
             }
         }
         Ok(())
@@ -45,21 +48,21 @@ impl Neighbours {
 
     /// A [`Vfs`] cannot resolve links, so paths are resolved on the real file system. Paths that do not
     /// exist there are compared as they are spelled.
-    fn check_file(&self, vfs: &dyn Vfs, path: PathBuf, new: &Path) -> Result<(), Error> {
-        let is_named = self.named.iter().any(|named| is_same_place(&OsFs, named, &path));
-        if is_named || is_retired(&path) {
+    fn check_file(&self, vfs: &dyn Vfs, path: &Path, new: &Path) -> Result<(), Error> {
+        let is_named = self.named.iter().any(|named| is_same_place(&OsFs, named, path));
+        if is_named || is_retired(path) {
             return Ok(());
         }
         // The application cannot have kept its log in a file that it cannot read.
-        let Ok(head) = placeholder::read_head(vfs, &path) else { return Ok(()) };
-        if let Some(found) = Contents::parse(&OsFs, &path, &head)
+        let Ok(head) = placeholder::read_head(vfs, path) else { return Ok(()) };
+        if let Some(found) = Contents::parse(&OsFs, path, &head)
             && is_same_place(&OsFs, &found.fastlog, new)
         {
-            return Err(lost_log(&path));
+            return Err(lost_log(path));
         }
         // A placeholder has this magic number too.
         if head.starts_with(&placeholder::MAGIC) && !self.allows_other_logs {
-            return Err(Refusal::OtherLog { found: path }.into());
+            return Err(Refusal::OtherLog { found: path.to_owned() }.into());
         }
         Ok(())
     }
@@ -79,4 +82,10 @@ fn is_retired(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let without_number = name.trim_end_matches(|last: char| last.is_ascii_digit() || last == '.');
     without_number.ends_with(IMPORTED_SUFFIX)
+}
+
+/// Whether `path` is a SQLite database with a write-ahead log, or the index of that log. Such a file is
+/// not opened, because closing it would release the locks that this process holds on it.
+fn is_of_open_sqlite(path: &Path, all: &BTreeSet<PathBuf>) -> bool {
+    all.contains(&with_suffix(path, "-wal")) || path.to_string_lossy().ends_with("-shm")
 }

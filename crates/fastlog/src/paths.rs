@@ -75,3 +75,10 @@ pub fn follow(dir: &Path, relative: &Path) -> PathBuf {
     }
     path
 }
+
+/// `path` with `suffix` appended to its last component.
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.file_name().unwrap_or_default().to_owned();
+    name.push(suffix);
+    path.with_file_name(name)
+}

@@ -14,7 +14,7 @@ use crate::extended_options::ExtendedOptions;
 use crate::format::{ANCHOR_FILE, GroupNo};
 use crate::neighbours::lost_log;
 use crate::options::Options;
-use crate::paths::is_same_place;
+use crate::paths::{absolute, is_same_place, with_suffix};
 use crate::placeholder::{self, Contents};
 use crate::tables::batch::Batch;
 use raftlog_model::{GroupId, IoError, StableValue};
@@ -25,13 +25,16 @@ use raftlog_vfs::{Clock, FileKind, Fs, OpenMode, Vfs, create_dirs, parent_of};
 #[doc(hidden)]
 pub const REDB_LAYOUT_KEY: &[u8] = b"raftlog.redb-layout";
 
+/// Follows the name of the old log in the name of the FastLog that a conversion in place writes.
+const USUAL_SUFFIX: &str = ".fastlog";
 /// Follows the name of a placeholder until it is complete.
 const UNFINISHED_SUFFIX: &str = ".new-placeholder";
 
 const OLD_LOG_IS_USABLE: &str = "expected the placeholder that keeps the old build from starting, \
     found another file or a directory. Stop the node and run `raftlog migrate DIR --to fastlog \
     --in-place`, where DIR is its data directory. If the state machine is in this file, add \
-    `--other-tables-to FILE`, and open the state machine from FILE";
+    `--other-tables-to FILE`, and open the state machine from FILE. If the old log is not a redb \
+    file, convert it, and then move it away";
 
 /// What is at the path of the old log.
 enum OldPath {
@@ -133,6 +136,8 @@ impl ExtendedOptions {
         }
         if !old_path.leads_to(fs, dir) {
             log.sync()?;
+            sync_ancestors(fs, dir);
+            sync_ancestors(fs, old);
             old_path
                 .write_placeholder(fs, old, dir)
                 .map_err(|error| IoError::new("write the placeholder", old, error))?;
@@ -179,9 +184,7 @@ impl OldPath {
             OldPath::Placeholder(contents) => contents.import_number,
             OldPath::Missing | OldPath::EmptyFile => None,
         };
-        let mut name = old.file_name().unwrap_or_default().to_owned();
-        name.push(UNFINISHED_SUFFIX);
-        let unfinished = old.with_file_name(name);
+        let unfinished = with_suffix(old, UNFINISHED_SUFFIX);
         if fs.symlink_metadata(&unfinished).is_ok() {
             fs.remove(&unfinished)?;
         }
@@ -196,15 +199,28 @@ impl OldPath {
     }
 }
 
+/// An earlier start may have been killed between creating a directory and syncing its name.
+fn sync_ancestors(fs: &dyn Fs, path: &Path) {
+    for dir in absolute(fs, path).ancestors().skip(1) {
+        let _may_belong_to_another_user = fs.sync_dir(dir);
+    }
+}
+
 fn has_log(fs: &dyn Fs, dir: &Path) -> bool {
     fs.metadata(&dir.join(ANCHOR_FILE)).is_ok()
 }
 
 fn usable_old_log(fs: &dyn Fs, old: &Path, dir: &Path) -> Error {
     let path = old.to_owned();
-    if has_log(fs, dir) {
-        Error::Unsupported { path, what: OLD_LOG_IS_USABLE.to_owned() }
-    } else {
-        Error::NotFound { path, reason: OLD_LOG_IS_USABLE }
+    if !has_log(fs, dir) {
+        return Error::NotFound { path, reason: OLD_LOG_IS_USABLE };
     }
+    let mut what = OLD_LOG_IS_USABLE.to_owned();
+    if !is_same_place(fs, dir, &with_suffix(old, USUAL_SUFFIX)) {
+        what += &format!(
+            ". The FastLog has an unusual path, so give both paths in place of DIR: `raftlog \
+             migrate {old:?} {dir:?} --to fastlog --in-place`"
+        );
+    }
+    Error::Unsupported { path, what }
 }

@@ -175,7 +175,12 @@ impl PendingGroups {
     /// Whether a batch must wait until the tables show earlier batches of its groups. Only the tables
     /// have the terms of entries, which a compaction and the replacement of committed entries need. A
     /// deferred operation needs everything but the hard state.
-    pub(super) fn must_wait_for_tables(&self, batch: &Batch, tables: &Tables, visible: OpNo) -> bool {
+    pub(super) fn must_wait_for_tables(
+        &self,
+        batch: &Batch,
+        tables: &Tables,
+        visible: OpNo,
+    ) -> bool {
         batch.effects.as_slice().iter().any(|Effect { group, change }| {
             let pending = || self.groups.get(*group).map(|tracked| &tracked.pending);
             let needed_op = match change {
@@ -186,7 +191,8 @@ impl PendingGroups {
                 _ => {
                     let Some(first) = change.first_replaced() else { return false };
                     let is_hidden = pending().is_some_and(|pending| pending.entries_op > visible);
-                    return is_hidden && self.position(*group, tables).committed_from(first).is_some();
+                    return is_hidden
+                        && self.position(*group, tables).committed_from(first).is_some();
                 }
             };
             needed_op.is_some_and(|op| op > visible)

@@ -25,7 +25,7 @@ fn opening_a_closed_log_writes_nothing() {
         let (fs, log, _) = log_of_several_segments(&at_level(level));
         log.close().expect("closed");
         let calls = fs.calls();
-        let log = sim_log(&fs, &options()).expect("opens");
+        let log = sim_log(&fs, &at_level(level)).expect("opens");
         assert!(log.recovery().clean, "{level:?}");
         assert_eq!(fs.calls(), calls, "{level:?}");
         log.create_group(&GroupId::named("late")).expect("created");

@@ -125,16 +125,6 @@ fn a_batch_cannot_give_two_groups_the_same_name_but_can_reuse_a_removed_name() {
     assert_eq!(log.group(&old), Some(group));
 }
 
-#[test]
-fn a_log_stores_the_durability_level_that_it_was_opened_with() {
-    let (fs, log, _) = fresh(&options());
-    assert_eq!(log.settings().level, Durability::High);
-    log.close().expect("closed");
-    let low = Options { level: Some(Durability::Low), ..options() };
-    sim_log(&fs, &low).expect("opens").close().expect("closed");
-    assert_eq!(sim_log(&fs, &options()).expect("opens").settings().level, Durability::Low);
-}
-
 /// A log records how far it was synced (its sync point). Damage to a synced entry is a fault, and
 /// must not be cut off like a torn write.
 #[test]

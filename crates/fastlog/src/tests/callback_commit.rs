@@ -73,7 +73,7 @@ impl Node {
         let (sender, receiver) = channel();
         let op = OpNo(self.log.watermarks().accepted.0 + 1);
         self.log.when(op, Ack::Durable, move |result| sender.send(result).expect("received"));
-        self.log.submit(append_batch(group, &[entry(index, 1, 10)])).expect("accepted");
+        let _ = self.log.submit(append_batch(group, &[entry(index, 1, 10)])).expect("accepted");
         receiver
     }
 

@@ -87,7 +87,7 @@ fn large_entries_are_not_synced_earlier_than_small_ones() {
         finish_due_work(&log);
         let calls = fs.calls();
         for index in 1..=3 {
-            log.submit(append_batch(group, &[entry(index, 1, 1 << 20)])).expect("accepted");
+            let _ = log.submit(append_batch(group, &[entry(index, 1, 1 << 20)])).expect("accepted");
         }
         log.step().expect("stepped");
         assert_eq!(fs.calls(), calls, "{strategy:?}");
@@ -509,15 +509,15 @@ fn a_batch_is_checked_against_all_previously_accepted_batches() {
     };
     let mut batch = append_batch(group, &[entry(1, 2, 1), entry(2, 2, 1)]);
     compact(&mut batch, 1, 2);
-    log.submit(batch).expect("the term is the new one");
-    log.submit(append_batch(group, &[entry(2, 3, 1)])).expect("accepted");
+    let _ = log.submit(batch).expect("the term is the new one");
+    let _ = log.submit(append_batch(group, &[entry(2, 3, 1)])).expect("accepted");
     let mut batch = Batch::new();
     compact(&mut batch, 2, 3);
-    log.submit(batch).expect("the term is the newest one");
+    let _ = log.submit(batch).expect("the term is the newest one");
     let (id, number) = (GroupId::named("new"), GroupNo(50));
     let mut batch = Batch::new();
     batch.name_group(number, &id, None, &[]).expect("fits");
-    log.submit(batch).expect("accepted");
+    let _ = log.submit(batch).expect("accepted");
     let again = refused(log.create_group(&id).map(|_| ()));
     assert_eq!(again, Refusal::GroupExists { group: number });
 }

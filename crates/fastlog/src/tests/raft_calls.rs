@@ -11,7 +11,7 @@ use super::modes::count_syncs;
 use super::*;
 use raftlog_model::{Candidate, LogState, SnapshotNote, StableValue, Vote};
 
-fn all_modes() -> Vec<Options> {
+pub(super) fn all_modes() -> Vec<Options> {
     let mut modes = Vec::new();
     for level in Durability::ALL {
         for strategy in Strategy::ALL {
@@ -21,13 +21,13 @@ fn all_modes() -> Vec<Options> {
     modes
 }
 
-fn batch_of(fill: impl FnOnce(&mut Batch)) -> Batch {
+pub(super) fn batch_of(fill: impl FnOnce(&mut Batch)) -> Batch {
     let mut batch = Batch::new();
     fill(&mut batch);
     batch
 }
 
-fn entries(first: u64, last: u64, term: u64) -> Vec<Entry> {
+pub(super) fn entries(first: u64, last: u64, term: u64) -> Vec<Entry> {
     (first..=last).map(|index| entry(index, term, 10)).collect()
 }
 
@@ -35,7 +35,7 @@ fn vote_for(node: u64, term: u64) -> Option<Vote> {
     Some(Vote { term: Some(Term(term)), candidate: Some(Candidate::Id(node)) })
 }
 
-fn hard(term: u64, node: u64, commit: u64) -> HardState {
+pub(super) fn hard(term: u64, node: u64, commit: u64) -> HardState {
     HardState { term: Some(Term(term)), vote: vote_for(node, term), commit: Some(LogIndex(commit)) }
 }
 
@@ -48,7 +48,7 @@ fn snapshot(index: u64, term: u64) -> SnapshotNote {
     }
 }
 
-fn install(batch: &mut Batch, group: GroupNo, index: u64, term: u64) {
+pub(super) fn install(batch: &mut Batch, group: GroupNo, index: u64, term: u64) {
     let applied = AppliedAndSynced::through(LogIndex(index));
     batch.install_snapshot(group, &snapshot(index, term), applied).expect("fits");
 }
@@ -395,9 +395,9 @@ fn a_ticket_can_be_awaited() {
 #[test]
 fn the_released_calls_keep_their_differences_from_a_table() {
     let (_fs, log, group) = ten(&options());
-    log.write(append_batch(group, &entries(2, 2, 4))).expect("written");
-    assert_eq!(log.last_index(group), Some(LogIndex(2)), "a repeated entry removes the later ones");
-    log.write(batch_of(|batch| batch.truncate(group, LogIndex(1)))).expect("written");
+    log.write(append_batch(group, &entries(4, 4, 4))).expect("written");
+    assert_eq!(log.last_index(group), Some(LogIndex(4)), "a repeated entry removes the later ones");
+    log.write(batch_of(|batch| batch.clear(group))).expect("written");
     log.write(append_batch(group, &entries(500, 510, 2))).expect("may begin anywhere");
     for other_vote in [hard(4, 3, 3), hard(1, 1, 3)] {
         let batch = batch_of(|batch| batch.hard_state(group, &other_vote).expect("fits"));

@@ -161,7 +161,8 @@ impl Core {
         let Wait { op, mark, failure, .. } = wait;
         if !state.waiters.watchers.has(op, mark) {
             let failure = Arc::clone(failure);
-            let watcher = Watcher { op, mark, failure, callback: Box::new(|_| {}), only_wakes: true };
+            let watcher =
+                Watcher { op, mark, failure, callback: Box::new(|_| {}), only_wakes: true };
             self.add_watcher(state, watcher).wake();
         }
     }
