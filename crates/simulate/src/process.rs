@@ -18,7 +18,7 @@ use crate::oracle::{self, Change, Changes, FailedCheck, History, Model, OpNumber
 use crate::outcome::Finding;
 use crate::shape::Shape;
 use crate::workload::{Step, endless_steps};
-use raftlog_fastlog::{Error, FastLog, Fill, Options as LogOptions, Stepping, Ticket};
+use raftlog_fastlog::{Error, Fill, Options as LogOptions, Stepping, Ticket};
 use raftlog_model::Severity;
 use raftlog_vfs::sim::{Dice, Seed};
 use raftlog_vfs::{Clock, Vfs};
@@ -132,7 +132,8 @@ pub fn work(
     report: &mut dyn FnMut(ChildMessage) -> io::Result<()>,
 ) -> Result<(), Error> {
     let shape = shape();
-    let log = FastLog::open_or_create(vfs, clock, dir, &options(&task.mode, &shape))?;
+    let options = options(&task.mode, &shape).beside_other_logs();
+    let log = options.open_or_create(vfs, clock, dir)?;
     let mut done = 0;
     let failed = |error| raftlog_model::IoError::new("report on", dir, error);
     for step in endless_steps(task.seed, &shape) {
@@ -255,7 +256,7 @@ impl Rounds {
         history.disk_took(now);
         let (_power_cut, promises) = history.promises(now);
         let options = options(&mode, &self.shape);
-        let opened = open_and_read(|| FastLog::open_or_create(vfs, clock, dir, &options));
+        let opened = open_and_read(|| options.beside_other_logs().open_or_create(vfs, clock, dir));
         let kept = opened.map_err(|failed_check| vec![failed_check]).and_then(|(_, state)| {
             oracle::judge(&history, &promises, (&state, oracle::digest_of(&state)))
         });

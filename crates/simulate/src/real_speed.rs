@@ -10,7 +10,7 @@ use crate::options::Engine;
 use crate::raft_fastlog::entries_record;
 use crate::throughput::{CALLERS, Pace};
 use crate::workload::random_bytes;
-use raftlog_fastlog::{Batch, Error, FastLog, Options};
+use raftlog_fastlog::{Batch, Error, Options};
 use raftlog_model::{Durability, Entry, GroupId, IoError, LogIndex, Term};
 use raftlog_vfs::sim::{Dice, Seed};
 use raftlog_vfs::{Clock, OpenMode, Vfs};
@@ -58,7 +58,11 @@ impl SpeedTest {
     fn write_fastlog(&self, mode: &Mode, dir: &Path) -> Result<Pace, Error> {
         let Options { level, strategy, flush, .. } = engine::options(mode, WRITTEN_MAX_BYTES);
         let options = Options { level, strategy, flush, ..Options::default() };
-        let log = FastLog::create(Arc::clone(&self.fs), Arc::clone(&self.clock), dir, &options)?;
+        let log = options.beside_other_logs().create(
+            Arc::clone(&self.fs),
+            Arc::clone(&self.clock),
+            dir,
+        )?;
         let group = log.create_group(&GroupId::Unnamed)?;
         let (began, mut entries) = (self.clock.monotonic(), 0);
         while self.goes_on(began, entries) {

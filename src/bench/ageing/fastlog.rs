@@ -23,7 +23,7 @@ pub(super) fn open(setup: &Setup<'_>, new_groups: u32) -> Result<Box<dyn Log>, E
     let options = Options { level, segment_bytes: Some(setup.segment_bytes), ..Options::default() };
     let options = setup.disk_bytes.map_or(options.into(), |bytes| options.with_size_limit(bytes));
     let (fs, clock) = (Arc::clone(setup.fs), Arc::clone(setup.clock));
-    let log = options.open_or_create(fs, clock, setup.dir).map_err(failed)?;
+    let log = options.beside_other_logs().open_or_create(fs, clock, setup.dir).map_err(failed)?;
     for group in 0..new_groups {
         log.create_group(&GroupId::named(&format!("group-{group}"))).map_err(failed)?;
     }

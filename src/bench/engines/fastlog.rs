@@ -67,7 +67,7 @@ impl Log {
         };
         let vfs = Arc::clone(setup.fs);
         let dir = setup.dir.join("log.fastlog");
-        let log = FastLog::create(vfs, Arc::clone(setup.clock), &dir, &options);
+        let log = options.beside_other_logs().create(vfs, Arc::clone(setup.clock), &dir);
         let log = log.map_err(failed)?;
         let groups: Result<Vec<GroupNo>, _> = (0..setup.group_count())
             .map(|number| log.create_group(&GroupId::named(&format!("group-{number}"))))

@@ -209,11 +209,17 @@ impl GroupContents {
     fn admits(&self, change: &Change) -> bool {
         let next = self.next();
         let compacted = self.state.compacted.map_or(LogIndex(0), |id| id.index);
+        let commit = self.state.hard.commit.unwrap_or_default();
+        let may_replace = |first: LogIndex| first > compacted.max(commit) && first < next;
         match change {
             Change::Append(entries) => {
-                entries.first().is_none_or(|first| first.index > compacted && first.index <= next)
+                entries.first().is_none_or(|first| first.index == next || may_replace(first.index))
             }
-            Change::Truncate(first) => *first > compacted && *first < next,
+            Change::Truncate(first) => may_replace(*first),
+            Change::Install(snapshot) => {
+                let entry = self.id_at(snapshot.index);
+                snapshot.index >= commit || entry.is_none_or(|id| id.term == snapshot.term)
+            }
             Change::Compact(through) => self.id_at(through.index) == Some(*through),
             Change::Marker(snapshot) => {
                 let entry = self.id_at(snapshot.index);
@@ -224,9 +230,7 @@ impl GroupContents {
             }
             Change::Create => false,
             Change::Note(_) | Change::Hard(_) | Change::Put(..) | Change::Delete(_) => true,
-            Change::TermAndVote(..) | Change::Commit(_) | Change::Install(_) | Change::Clear => {
-                true
-            }
+            Change::TermAndVote(..) | Change::Commit(_) | Change::Clear => true,
         }
     }
 }
