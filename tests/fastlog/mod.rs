@@ -6,5 +6,6 @@ pub mod archive;
 mod copies;
 mod file_format;
 mod groups;
+mod levels;
 mod power_cuts;
 mod space;

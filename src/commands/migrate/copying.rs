@@ -219,7 +219,8 @@ impl Copying<'_> {
         if !usual.expected.is_empty() {
             usual.same_format = sink.redb_format;
         }
-        report(session, self.job, listed, usual, None, answer);
+        let default_level = opened.store.default_durability();
+        report(session, self.job, listed, usual, default_level, None, answer);
         plan
     }
 

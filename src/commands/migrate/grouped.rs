@@ -78,7 +78,7 @@ pub(super) fn migrate(
     let outcome =
         migrated.map_err(|error| report_failure(session, job, stores, &joined, error, answer))?;
 
-    report(session, job, Listed::from(outcome), UsualNotes::default(), None, answer);
+    report(session, job, Listed::from(outcome), UsualNotes::default(), None, None, answer);
     if job.request.dry_run {
         answer.next.steps([session.context(&stores.target).step_after_plan()]);
     } else if !has_backup {

@@ -26,7 +26,7 @@ pub(super) fn report_refused_plan(
     failure: &Failure,
     answer: &mut Answer<Migrated>,
 ) {
-    report(session, job, Listed::from(outcome), UsualNotes::default(), Some(failure), answer);
+    report(session, job, Listed::from(outcome), UsualNotes::default(), None, Some(failure), answer);
 }
 
 /// Reports a copy that was made or planned, or the plan of a copy that failed. The exit code is 3
@@ -36,6 +36,7 @@ pub(super) fn report(
     job: &Job,
     listed: Listed,
     usual: UsualNotes,
+    source_default_level: Option<Durability>,
     failure: Option<&Failure>,
     answer: &mut Answer<Migrated>,
 ) {
@@ -74,7 +75,8 @@ pub(super) fn report(
         Some(_) => migration::losses_text(&migration.plan, session.err),
     };
     let is_fastlog = job.request.to == Format::FastLog;
-    let level = is_fastlog.then(|| job.request.durability.unwrap_or_default());
+    let level =
+        is_fastlog.then(|| job.request.durability.or(source_default_level).unwrap_or_default());
     if failure.is_none() || answer.is_plan {
         answer.text += &durability::detail_line(level);
     }
