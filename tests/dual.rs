@@ -19,7 +19,7 @@ use redb_log::RedbLog;
 
 fn fastlog(dir: &Path) -> FastLog {
     let options = Options { segment_bytes: Some(64 << 10), ..Options::default() };
-    FastLog::on_disk(dir, &options).expect("opens")
+    options.beside(dir.with_file_name("raft.redb")).on_disk(dir).expect("opens")
 }
 
 fn entry(index: u64, term: u64) -> Entry {

@@ -6,6 +6,7 @@ use raftlog::fastlog::{Error, FastLog, Options};
 use raftlog_openraft::{LogStore, Postcard};
 
 use super::{Types, block_on, lead, unpacked};
+use crate::support::case::Case;
 use crate::support::{json, migrate, raftlog_in, text};
 
 #[test]
@@ -35,6 +36,31 @@ fn a_node_starts_only_while_its_converted_log_exists() {
     // The mount point of a disk that is not mounted.
     fs::create_dir(&new).unwrap();
     assert!(matches!(last_index(), Err(Error::NotFound { .. })));
+}
+
+#[test]
+fn a_node_that_began_on_fastlog_gets_a_placeholder_that_the_commands_know() {
+    let case = Case::at("released/level-0.9.0");
+    let layout = fs::read_to_string(case.path("raft.layout")).unwrap();
+    let start = |node: &str| {
+        let old = case.path(&format!("{node}/raft.redb"));
+        let new = case.path(&format!("{node}/raft.redb.fastlog"));
+        let (log, group) =
+            FastLog::on_disk_replacing(new, &old, Some(&layout), &Options::default())?;
+        assert!(redb::Database::create(&old).is_err(), "the old program would start");
+        assert_eq!(log.last_index(group).unwrap().0, 45);
+        log.close()
+    };
+    start("born").unwrap();
+    assert_eq!(case.json("verify born --before-start")["findings"], serde_json::json!([]));
+    case.run(0, "raftlog backup born born.tar; raftlog restore born.tar restored");
+    start("restored").unwrap();
+
+    case.out("migrate born --to redb --in-place");
+    drop(redb::Database::open(case.path("born/raft.redb")).unwrap());
+    assert!(start("born").is_err());
+    case.out("migrate born --to fastlog --in-place");
+    start("born").unwrap();
 }
 
 #[test]

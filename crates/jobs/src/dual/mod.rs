@@ -4,12 +4,14 @@
 //! entries or state compares both logs. A difference becomes a finding and never stops the node.
 //! When the logs are equal, [`DualLog::switch_over`] swaps them while the node runs.
 //!
-//! 1. [`DualLog::new`] with the old log first and an empty new one second.
+//! 1. [`DualLog::new`] with the old log first and an empty new one second. To create a FastLog in
+//!    the directory of a redb log, pass that file to [`Options::beside`](crate::fastlog::Options::beside).
 //! 2. [`DualLog::catch_up`] copies the first log, group by group. From then on, every change to
 //!    these groups is mirrored to the second log.
 //! 3. Let the node run, and check [`DualLog::findings`].
 //! 4. [`DualLog::switch_over`]. The old log still gets every change, so you can switch back.
 //! 5. [`DualLog::into_logs`] returns both logs, and the node continues with the new log alone.
+//!    Remove the old log then, so that the old build cannot start on it.
 //!
 //! If you pass an engine to [`DualLog::new`] as an `Arc`, you can also call the engine directly.
 //!

@@ -13,10 +13,9 @@ use d_engine_proto::server::election::VotedFor;
 use prost::Message;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::model::{
-    self, Candidate, Durability, EntryExtra, EntryKind, IndexRange, LogIndex, LogState,
-    SharedBytes, SnapshotNote, StableValue, Term, Vote,
+    self, Candidate, EntryExtra, EntryKind, IndexRange, LogIndex, LogState, SharedBytes,
+    SnapshotNote, StableValue, Term, Vote,
 };
-use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Options};
 use tokio::task::spawn_blocking;
 
@@ -38,14 +37,8 @@ pub struct Store {
 impl Engine {
     /// Opens the FastLog in `dir`. Creates it only if the node has no earlier store at `old`.
     pub fn open(dir: &Path, old: &Path) -> Result<Engine, Error> {
-        // In this mode, an acknowledged batch is durable.
-        let options = Options {
-            level: Some(Durability::High),
-            strategy: Some(Strategy::DiskFirst),
-            ..Options::default()
-        };
-        let (log, group) =
-            FastLog::on_disk_replacing(dir, old, None, &options).map_err(storage_error)?;
+        let (log, group) = FastLog::on_disk_replacing(dir, old, None, &Options::default())
+            .map_err(storage_error)?;
         Ok(Engine(Arc::new(Store { log: Arc::new(log), group })))
     }
 }

@@ -43,6 +43,8 @@ impl Node {
         raftlog.args(["migrate", "old", "log", "--to", "fastlog"]);
         let output = raftlog.current_dir(&self.0).output().unwrap();
         assert!(output.status.success(), "{output:?}");
+        // The old build must not find a usable log.
+        fs::rename(self.path("old"), self.path("converted")).unwrap();
     }
 
     fn open(&self) -> Engine {
