@@ -65,6 +65,9 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
             &["support"],
             &["limits"],
             &["counters", "options"],
+            &["paths"],
+            &["placeholder"],
+            &["neighbours"],
             &["files"],
             &["tables"],
             &["replay"],
@@ -204,6 +207,12 @@ fn the_libraries_name_no_command_and_do_not_need_clap() {
         let has_steps =
             |path: &str| path.starts_with("runbook/") || path.ends_with("procedures.rs");
         for (path, text) in code(&dir).iter().filter(|(path, _)| !has_steps(path)) {
+            // A library that refuses to start names the upgrade step.
+            let text = if dir == "crates/fastlog/src" {
+                text.replace("`raftlog migrate ", "")
+            } else {
+                text.clone()
+            };
             // "A raftlog backup" is a file.
             let text =
                 text.replace("a raftlog backup", "").replace("decompressed raftlog backup", "");

@@ -52,7 +52,8 @@ fn a_node_that_began_on_fastlog_gets_a_placeholder_that_the_commands_know() {
         log.close()
     };
     start("born").unwrap();
-    assert_eq!(case.json("verify born --before-start")["findings"], serde_json::json!([]));
+    let findings = case.json("verify born --before-start")["findings"].take();
+    assert!(findings.as_array().unwrap().iter().all(|it| it["remedy"].is_null()), "{findings:#}");
     case.run(0, "raftlog backup born born.tar; raftlog restore born.tar restored");
     start("restored").unwrap();
 

@@ -152,7 +152,7 @@ fn one_layout_file_serves_a_node_whose_option_is_absent() {
 fn a_rollback_writes_an_option_that_was_absent() {
     let (dir, layout) = unpurged_node();
     assert_eq!(convert_with(dir.path(), &layout, &[]), 0);
-    let (log, group) = own_store::open(&dir.path().join(FASTLOG), None).unwrap();
+    let (log, group) = own_store::open_copy(&dir.path().join(FASTLOG)).unwrap();
     let (mut batch, purged) = (Batch::new(), LogId { index: LogIndex(300), term: Term(7) });
     batch.compact(group, purged, AppliedAndSynced::through(purged.index));
     log.write(batch).unwrap();

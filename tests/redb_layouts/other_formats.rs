@@ -58,7 +58,7 @@ fn the_target_is_the_same_with_and_without_a_layout() {
 fn a_vote_on_fastlog_reaches_the_target() {
     let dir = with_printed_layout("dkron");
     convert(dir.path(), WITH_LAYOUT);
-    let (log, group) = own_store::open(&dir.path().join(FASTLOG), None).unwrap();
+    let (log, group) = own_store::open_copy(&dir.path().join(FASTLOG)).unwrap();
     own_store::vote(&log, group, raftlog::model::Term(9), Some(named("n2"))).unwrap();
     log.close().unwrap();
     goes_on(dir.path(), &format!("migrate {FASTLOG} raft.db --to boltdb"));

@@ -13,6 +13,13 @@ pub fn open(path: &Path, layout: Option<&str>) -> Result<(FastLog, GroupNo)> {
     Ok(FastLog::on_disk_replacing(path, old, layout, &Options::default())?)
 }
 
+/// Opens a FastLog that was converted beside its redb log, which `open` would refuse.
+pub fn open_copy(path: &Path) -> Result<(FastLog, GroupNo)> {
+    let log = FastLog::on_disk(path, &Options::default())?;
+    let (_, group) = log.groups().pop().ok_or("the log has no group")?;
+    Ok((log, group))
+}
+
 pub fn row(log: &FastLog, group: GroupNo, index: u64) -> Result<Option<SharedBytes>> {
     Ok(log.read(group, LogIndex(index))?.and_then(|entry| entry.payload))
 }

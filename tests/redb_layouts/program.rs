@@ -40,7 +40,7 @@ impl Node {
         let layout = fixtures().join(format!("../tests/redb_layouts/layouts/{name}.toml"));
         fs::copy(layout, dir.path().join("raft.layout")).unwrap();
         convert(dir.path(), "--redb-layout raft.layout");
-        let (log, group) = own_store::open(&dir.path().join(FASTLOG), None).unwrap();
+        let (log, group) = own_store::open_copy(&dir.path().join(FASTLOG)).unwrap();
         let old = &expected.tables[table];
         for (key, stored) in &old.rows {
             let index = u64::from_le_bytes(key[..].try_into().unwrap());

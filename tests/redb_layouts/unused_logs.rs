@@ -63,11 +63,8 @@ fn start(case: &Case, layout: Option<&str>) -> Result<(FastLog, GroupNo), Error>
     FastLog::on_disk_replacing(case.path("d/raft.redb.fastlog"), old, layout, &Options::default())
 }
 
-/// Opens the FastLog without a look at the old path, so that it can run beside its redb log.
 fn open(case: &Case) -> (FastLog, GroupNo) {
-    let log = FastLog::on_disk(case.path("d/raft.redb.fastlog"), &Options::default()).unwrap();
-    let group = log.groups()[0].1;
-    (log, group)
+    own_store::open_copy(&case.path("d/raft.redb.fastlog")).unwrap()
 }
 
 /// The FastLog build replaces the end of its log with these entries, and writes the HardState.
