@@ -397,7 +397,9 @@ impl Settings {
             Some(bytes) => options.with_size_limit(bytes),
             None => options.into(),
         };
-        let engine = options.open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;
+        // `neighbours` has a check of its own, which can look into a redb file.
+        let engine =
+            options.beside_other_logs().open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;
         // Free space now, because a node that a full disk has stopped may not get as far as its
         // next compaction. A failure does not stop the start, and `purge_error` reports it.
         let _shows_in_purge_error = engine.purge_if_full();

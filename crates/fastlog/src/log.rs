@@ -46,12 +46,6 @@ impl FastLog {
         &self.report
     }
 
-    /// The log uid, which every copy of the log's files shares.
-    #[doc(hidden)]
-    pub fn uid(&self) -> u128 {
-        u128::from_be_bytes(self.core.uid.0)
-    }
-
     /// The log's mode and segment size.
     pub fn settings(&self) -> Settings {
         self.settings

@@ -222,7 +222,7 @@ impl<T: Types, K: Codec> Store<T, K> {
         group.save_committed(&mut batch, value, is_in_log)?;
         let mark = group.follow_membership(&mut batch, group.commit_mark())?;
         if !batch.is_empty() {
-            self.write(batch, mark).await?;
+            self.write(batch, mark).await.map(drop)?;
         }
         Ok(())
     }

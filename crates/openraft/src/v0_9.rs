@@ -126,7 +126,7 @@ impl<C: RaftTypeConfig, K: Codec> RaftLogStorage<C> for LogStore<C, K> {
         // This release waits for the callback before it does anything else. Waiting here instead keeps
         // the callback on its thread, as the feature `singlethreaded` demands.
         let appended = self.0.append(entries).await;
-        appended.map_err(|error| StorageIOError::write_logs(&error))?;
+        appended.map(drop).map_err(|error| StorageIOError::write_logs(&error))?;
         callback.log_io_completed(Ok(()));
         Ok(())
     }
