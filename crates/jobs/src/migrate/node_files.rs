@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use crate::migrate::Task;
 use crate::migrate::other_tables::Sharing;
-use crate::store::embedded::{NodeRecord, StoreKind, last_index};
+use crate::store::embedded::{NodeRecord, StoreKind};
 use crate::store::open::app_files::{AppFiles, app_files_at, is_same_place, kind_of_store};
 use crate::store::redb::tables_of_file;
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Input, Store, StoreError};
+use crate::store::{Format, Input, StoreError};
 use crate::vfs::{Fs, parent_of};
 
 /// The name that raftlog proposes for the file of a state machine.
@@ -52,21 +52,8 @@ impl Task<'_> {
         record.state_kind = state.map(|_| StoreKind::Redb);
         record.is_converted = true;
         record.has_placeholder = destined.is_some();
-        // A file with which the state machine continues changes for good reasons.
-        let keeps_tables = source.store.other_contents().iter().any(|(_, rows)| *rows > 0);
-        let is_shared = (keeps_tables && destined.is_none()) || state == Some(source.path);
-        if replaces_source && !is_shared {
-            record.old_log_stamp = stamp_of(source.store);
-        }
         Some(record)
     }
-}
-
-/// What lets `FastLog::on_disk_replacing` notice later writes to `log`. That call opens only one group.
-fn stamp_of(log: &dyn Store) -> Option<String> {
-    let [group] = <[_; 1]>::try_from(log.groups().ok()?).ok()?;
-    let last = last_index(&log.state(&group).ok()?).unwrap_or_default();
-    Some(log.unsplit().unwrap_or(log).stamp(last)?.to_text())
 }
 
 /// The file that a refused conversion or rollback can use for the other tables.

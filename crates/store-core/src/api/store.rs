@@ -225,11 +225,6 @@ pub trait Store: LogSource + RecordScan {
     fn unsplit(&self) -> Option<&dyn Store> {
         None
     }
-    /// What shows later whether the file of this log, which ends at `last_index`, has changed.
-    #[doc(hidden)]
-    fn stamp(&self, _last_index: LogIndex) -> Option<raftlog_fastlog::OldLogStamp> {
-        None
-    }
     /// The HardState of a group in FastLog, without what the application's stable keys add to it.
     #[doc(hidden)]
     fn own_hard_state(&self, _group: &GroupId) -> Option<raftlog_model::HardState> {

@@ -105,10 +105,6 @@ impl Store for StoreView {
         self.store.unsplit()
     }
 
-    fn stamp(&self, last_index: raftlog_model::LogIndex) -> Option<raftlog_fastlog::OldLogStamp> {
-        self.store.stamp(last_index)
-    }
-
     fn own_hard_state(&self, group: &GroupId) -> Option<raftlog_model::HardState> {
         self.store.own_hard_state(group)
     }

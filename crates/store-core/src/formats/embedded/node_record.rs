@@ -53,9 +53,6 @@ pub struct NodeRecord {
     /// Whether the imported store is known to have tables or keys that the FastLog lacks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_base: bool,
-    /// The text of the [`OldLogStamp`](raftlog_fastlog::OldLogStamp). The engine finds it by this name.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub old_log_stamp: Option<String>,
 }
 
 impl NodeRecord {

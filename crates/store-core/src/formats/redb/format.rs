@@ -321,19 +321,6 @@ pub struct Header {
 }
 
 impl Header {
-    /// The stamp of a file whose log ends at `last_index`. It has the checksums of the application's
-    /// tables in both commits, because redb changes the rest of the header whenever it opens the file.
-    pub fn stamp(&self, last_index: u64) -> raftlog_fastlog::OldLogStamp {
-        /// A placeholder has only bytes 0xff there, and may replace the file at any time.
-        const OF_PLACEHOLDER: u128 = u128::MAX;
-        let [user_at, ..] = ROOTS_AT;
-        let offsets = SLOTS_AT.map(|slot_at| (slot_at + user_at + PAGE_NUMBER_BYTES) as u64);
-        let [first, second] =
-            self.slots.map(|slot| slot.user.map_or(0, |root| root.child.checksum));
-        let checksums = vec![first, second, OF_PLACEHOLDER];
-        raftlog_fastlog::OldLogStamp { last_index, offsets: offsets.to_vec(), checksums }
-    }
-
     /// Reads a header; `None` if there are fewer than [`HEADER_BYTES`].
     pub fn read(bytes: &[u8]) -> Option<Header> {
         let slot = |at: usize| Slot::read(bytes.get(at..at + SLOT_BYTES)?);

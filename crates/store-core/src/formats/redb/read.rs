@@ -274,10 +274,6 @@ impl Store for RedbStore {
         }
     }
 
-    fn stamp(&self, last_index: LogIndex) -> Option<raftlog_fastlog::OldLogStamp> {
-        Some(self.header.stamp(last_index.0))
-    }
-
     fn unread(&self) -> Unread {
         self.log.unread()
     }
