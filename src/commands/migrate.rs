@@ -2,7 +2,8 @@
 //!
 //! `job.rs` resolves the arguments into a [`Job`], and the other files use only that. [`run`] then
 //! chooses one of three paths: a copy to a new path (`copying.rs`), the same copy installed in its node
-//! (`installing.rs`), or one target for many stores (`grouped.rs`).
+//! (`installing.rs`), or one target for many stores (`grouped.rs`). A node that already has its FastLog
+//! needs no copy (`retiring.rs`).
 
 pub(super) mod copying;
 mod default_format;
@@ -13,6 +14,7 @@ pub(super) mod original;
 mod other_tables;
 mod reading_command;
 mod report;
+mod retiring;
 mod table_names;
 mod unfit;
 mod unread;
@@ -191,6 +193,7 @@ fn copy_to_new_path(
     }
     answer.next.steps(installing::step_after_rollback(session, &original.opened, target));
     let description = &original.opened.description;
+    answer.next.steps(retiring::step_after_copy(session, job, description, target));
     let steps = if job.request.is_replacement(description, &answer.findings) {
         installing::steps_to_replace(session, &original.opened, target)?
     } else {

@@ -1,6 +1,7 @@
 //! Tests of `migrate`, which copies its source while it checks it, and compares the target by digests.
 
 mod batches;
+mod beside_redb;
 mod command;
 mod early_copy;
 mod early_sync;

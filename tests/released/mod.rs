@@ -19,7 +19,7 @@ mod paths;
 mod paths_2f32ddd;
 mod recent_stores;
 mod recorded;
-mod routes;
+pub mod routes;
 #[rustfmt::skip]
 mod signatures_4eb1dda;
 #[rustfmt::skip]

@@ -6,8 +6,8 @@ use crate::change::{Changed, Installation, Node};
 use crate::commands::migrate::copying::{Destination, copy, rehearse};
 use crate::commands::migrate::job::Job;
 use crate::commands::migrate::original::Original;
-use crate::commands::migrate::other_tables;
-use crate::in_place::{Conversion, IMPORT_INSTEAD, Planned, conditions};
+use crate::commands::migrate::{other_tables, retiring};
+use crate::in_place::{Conversion, IMPORT_INSTEAD, Planned, TwoLogs, conditions};
 use crate::migrate::{Occupant, occupant};
 use crate::model::change::Losses;
 use crate::store::journal::resolved;
@@ -34,12 +34,16 @@ pub(super) fn in_place(
     conversion.target.clone_from(&job.target);
     conversion.other_tables_to.clone_from(&job.other_tables_to);
     conversion.other_tables_from.clone_from(&job.other_tables_from);
-    let prepare = |node| conversion.prepare(node);
+    let two_logs = TwoLogs::find(&session.fs, path, &job.open_options, &conversion);
+    let prepare = |node| conversion.prepare(node, two_logs.as_ref());
     let Some(mut node) = session.in_place_with("migrate", path, &prepare, dry_run, answer)? else {
         return Ok(());
     };
     if node.report_repetition(answer)? {
         return Ok(());
+    }
+    if let Some(logs) = &two_logs {
+        return retiring::retire(session, job, &conversion, logs, node, answer);
     }
     let original = Original::open_for(session, job, path, answer)?;
     if conversion.is_done(original.session.fs.as_ref(), &original.opened) {

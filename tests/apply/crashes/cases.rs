@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use raftlog::bench::LogShape;
 use raftlog::change::{Change, Installation, Log, Node};
 use raftlog::model::change::Action;
+use raftlog::store::redb::placeholder;
 use raftlog::store::{Format, OpenOptions};
 use raftlog::vfs::Fs;
 use raftlog::vfs::sim::{Profile, SimFs};
@@ -228,6 +229,19 @@ fn new_formats() -> Vec<Case> {
     let mut redb = log(Format::Redb, REDB, 3);
     redb.extend(small(&[("/spool/state", "new state"), ("/node/state", "old state")]));
     let to_fastlog = changing("to FastLog", redb.clone(), [REDB, FASTLOG], Format::FastLog);
+    let mut two_logs = Case::new("a redb file beside its FastLog", FASTLOG, [redb.clone()]);
+    two_logs.files.extend(log(Format::FastLog, FASTLOG, 4));
+    two_logs.files.extend(log(Format::FastLog, RESULT, 5));
+    two_logs.logs.push(REDB);
+    two_logs.change.new_log = Some(Log::new(FASTLOG, Format::FastLog));
+    let two_logs = two_logs.doing([
+        install(RESULT, FASTLOG),
+        install("/spool/state", "/node/state"),
+        Action::Write {
+            file: REDB.into(),
+            bytes: placeholder::bytes("raft.redb.fastlog".as_ref()),
+        },
+    ]);
     let mut same_path = Case::new("a directory for a file", REDB, [redb]);
     same_path.files.extend(log(Format::FastLog, RESULT, 3));
     same_path.change.new_log = Some(Log::new(REDB, Format::FastLog));
@@ -246,6 +260,7 @@ fn new_formats() -> Vec<Case> {
         to_wal,
         to_bolt,
         to_fastlog.doing([install("/spool/state", "/node/state")]),
+        two_logs,
         without_exchange(&same_path),
         without_exchange(&with_state),
         same_path,

@@ -113,6 +113,8 @@ pub struct Change {
     pub(crate) redb_layout: Option<ConfirmedLayout>,
     /// See [`Journal::fastlog_id`](crate::store::journal::Journal::fastlog_id).
     pub(crate) fastlog_id: Option<String>,
+    /// The one of the node's logs that it continues with. The job has compared the others with that log.
+    pub(crate) current_log: Option<PathBuf>,
 }
 
 /// Where the new files of a change come from. That decides how they are compared with the node.

@@ -184,6 +184,16 @@ impl Node {
         self
     }
 
+    /// For a change that also replaces files of this `log`, which raftlog may not have chosen.
+    pub(crate) fn with_second_log(mut self, log: Log) -> Node {
+        let fs = self.fs.as_ref();
+        if self.logs.iter().all(|own| resolved(fs, &own.path) != resolved(fs, &log.path)) {
+            self.parts.push(log.path.clone());
+            self.logs.push(log);
+        }
+        self
+    }
+
     /// The directory that has the folder of changes.
     pub fn home(&self) -> &Path {
         &self.home

@@ -250,8 +250,12 @@ impl Gate<'_> {
         {
             judged.is_only_plan = false;
             let open = &ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
-            let before =
-                Gate { open, ..*self }.logs_at_risk(node, checked, change, &preview, observer)?;
+            let now = Gate { path: change.current_log.as_deref().unwrap_or(self.path), ..*self };
+            let before = match &change.current_log {
+                Some(log) => self.read_alone(log, observer)?,
+                None => Gate { open, ..*self }
+                    .logs_at_risk(node, checked, change, &preview, observer)?,
+            };
             let of_node = before
                 .read
                 .iter()
@@ -274,7 +278,7 @@ impl Gate<'_> {
                     .as_ref()
                     .is_some_and(|after| after.has_only_interpreted(report.findings.iter()));
             if !is_as_backed_up {
-                self.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+                now.refuse_unless_it_starts(node, change.goal, &report, observer)?;
             }
             judged.has_errors = report.findings.errors() > 0 || report.problem.is_some();
             judged.foreseen = start::foreseen(preview.fs.as_ref(), &report);

@@ -1,7 +1,8 @@
 //! Converts the log of a stopped node in place, or rolls it back, as `raftlog migrate --in-place` does.
 //!
 //! The node is locked, the copy is compared with the log, and the replaced files are kept in the node's
-//! folder `.raftlog`. After a crash, the same call finishes the change.
+//! folder `.raftlog`. After a crash, the same call finishes the change. If the FastLog already lies beside
+//! the redb file, it is kept, and only that file is retired.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -24,7 +25,10 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod amended_copy;
 mod plan;
+mod retirement;
+mod two_logs;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -48,6 +52,10 @@ use crate::vfs::{Clock, Fs};
 pub use crate::change::{Changed, Effect};
 #[doc(hidden)]
 pub use plan::{IMPORT_INSTEAD, Planned, conditions};
+#[doc(hidden)]
+pub use retirement::{Refusal, Retirement};
+#[doc(hidden)]
+pub use two_logs::TwoLogs;
 
 /// A conversion of the log of a node.
 #[derive(Clone, Debug)]
@@ -92,6 +100,12 @@ pub enum Error {
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Error {
         Error::Copy(error.into())
+    }
+}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Error {
+        StoreError::from(refusal).into()
     }
 }
 
@@ -161,7 +175,9 @@ impl Conversion {
         let path = fastlog.as_deref().unwrap_or(path);
         let dry_run = self.request.dry_run;
         let open = &self.open_options();
-        let mut lease = Lease::take(self.prepare(Node::at(fs, path, open)?), clock)?;
+        let two_logs = TwoLogs::find(fs, path, open, self);
+        let node = Node::at(fs, path, open)?;
+        let mut lease = Lease::take(self.prepare(node, two_logs.as_ref()), clock)?;
         let origin = self.origin();
         let unfinished = lease.node().unfinished();
         if unfinished
@@ -173,13 +189,18 @@ impl Conversion {
         if let Some(changed) = lease.repetition(&origin, observer)? {
             return Ok(Converted { changed, outcome: None });
         }
+        let gate = Gate { fs, clock, open, path, allowed: Losses::NONE, dry_run };
+        if let Some(logs) = &two_logs {
+            let retirement = Retirement::plan(&gate, logs, self, observer)?;
+            let changed = retirement.run(&gate, &mut lease, &origin, observer)?;
+            return Ok(Converted { changed, outcome: None });
+        }
 
         let source = self.request.open_source(fs, clock, path)?;
         if self.is_done(fs.as_ref(), &source) {
             return Ok(Converted { changed: Changed::unneeded(), outcome: None });
         }
         let conversion = self.with_recorded_state(fs.as_ref(), &source);
-        let gate = Gate { fs, clock, open, path, allowed: Losses::NONE, dry_run };
         let (outcome, change) = conversion.write(&gate, &mut lease, &source, observer)?;
         let gate = Gate { allowed: change.losses, ..gate };
         if !conversion.is_rehearsed(&source, &outcome.migration.plan) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::change::{Change, Error, Goal, Installation, Lease, Log, Node};
 use crate::gate::{self, Gate};
-use crate::in_place::Conversion;
+use crate::in_place::{Conversion, TwoLogs};
 use crate::migrate::layout_file::confirmed_in;
 use crate::migrate::{self, Destined};
 use crate::model::IoError;
@@ -67,26 +67,35 @@ impl Planned {
         if !self.leaves_placeholder {
             return conditions(own, to);
         }
-        let name = own.store.file_name().unwrap_or_default().to_string_lossy();
-        let verb = if self.is_dry_run { "will be" } else { "is now" };
-        let state = match &self.destined.state {
-            Some(file) => {
-                let name = file.file_name().unwrap_or_default().to_string_lossy();
-                format!(", with its state machine in {name}")
-            }
-            None => String::new(),
-        };
-        vec![format!(
-            "start the FastLog build of your application{state}. {name} {verb} a placeholder, which \
-             must stay; the redb build will report it as corrupted"
-        )]
+        vec![start_on_fastlog(&own.store, self.destined.state.as_deref(), self.is_dry_run)]
     }
+}
+
+/// What to do once a placeholder has replaced `old_log`. `state` is the new file of the state machine.
+pub(super) fn start_on_fastlog(old_log: &Path, state: Option<&Path>, is_dry_run: bool) -> String {
+    let name = old_log.file_name().unwrap_or_default().to_string_lossy();
+    let verb = if is_dry_run { "will be" } else { "is now" };
+    let state = match state {
+        Some(file) => {
+            let name = file.file_name().unwrap_or_default().to_string_lossy();
+            format!(", with its state machine in {name}")
+        }
+        None => String::new(),
+    };
+    format!(
+        "start the FastLog build of your application{state}. {name} {verb} a placeholder, which \
+         must stay; the redb build will report it as corrupted"
+    )
 }
 
 #[doc(hidden)]
 impl Conversion {
     /// A directory that is replaced by a log of another format cannot keep the old files itself.
-    pub fn prepare(&self, node: Node) -> Node {
+    pub fn prepare(&self, node: Node, two_logs: Option<&TwoLogs>) -> Node {
+        if let Some(TwoLogs { old_log, fastlog }) = two_logs {
+            let node = node.with_second_log(Log::new(old_log, Format::Redb));
+            return node.with_second_log(Log::new(fastlog, Format::FastLog)).housed_beside_log();
+        }
         match node.description() {
             Some(found) if found.format != self.request.to => node.housed_beside_log(),
             _ => node,

@@ -114,6 +114,7 @@ pub use node_files::{
 pub use other_tables::OtherTables;
 #[doc(hidden)]
 pub use other_tables::run_with_other_tables;
+pub(crate) use other_tables::watched;
 pub use plan::{Compared, Copied, GroupPlan, Loss, Migration, Plan};
 #[doc(hidden)]
 pub use request::Listed;

@@ -157,12 +157,14 @@ fn join(
     file: Arc<StateFile>,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
-    let as_redb = rollback::view(task.source, task.options, task.rollback);
+    let fs = Arc::clone(target.fs());
+    let with_votes = rollback::with_votes_in(fs.as_ref(), path, task.source, task.rollback)?;
+    let source = task.source.through(with_votes.as_ref());
+    let as_redb = rollback::view(source, task.options, task.rollback);
     if let Some(view) = &as_redb {
         view.refuse_old_log()?;
     }
-    let source = task.source.through(as_redb.as_ref());
-    let fs = Arc::clone(target.fs());
+    let source = source.through(as_redb.as_ref());
     let mut options = task.options.clone();
     let join = watched(Phase::Verifying, observer, |progress| {
         Join::of(&fs, file, (source.store, &options.sink), progress)
@@ -325,7 +327,7 @@ fn write_and_compare(
 }
 
 /// Runs `work` as a phase that counts bytes.
-fn watched<T>(
+pub(crate) fn watched<T>(
     phase: Phase,
     observer: &mut dyn Observer,
     work: impl FnOnce(&mut Progress<'_>) -> Result<T, StoreError>,

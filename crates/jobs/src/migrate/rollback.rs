@@ -13,11 +13,15 @@ mod forecast;
 mod imported;
 mod node;
 
+use std::path::Path;
+
 use crate::migrate::{LossName, Options, Request, Source, layout_file};
 use crate::model::{Finding, GroupId, Rule, Severity};
 use crate::node::describe_groups;
 use crate::store::embedded::{Forecast, Instructions, USE_IMPORT_FROM, WayBack, stores_no_marks};
+use crate::store::open::app_files::{newer_votes_in, take_newer_vote};
 use crate::store::redb::described::LogLayout;
+use crate::store::redb::other_tables::LogView;
 use crate::store::{Format, Input, StoreError};
 use crate::vfs::Fs;
 
@@ -40,6 +44,31 @@ pub(super) fn view<'s>(
         return None;
     }
     Some(WayBack::new(source.store, &options.sink).following(instructions.clone()))
+}
+
+/// The FastLog with the votes in the merged file at `path`, for an application that has continued to vote in
+/// the file of its state machine. `None` unless one of those votes is newer.
+pub(super) fn with_votes_in<'s>(
+    fs: &dyn Fs,
+    path: &Path,
+    source: Source<'s>,
+    instructions: &Instructions,
+) -> Result<Option<LogView<'s>>, StoreError> {
+    if source.store.format() != Format::FastLog {
+        return Ok(None);
+    }
+    let votes = newer_votes_in(fs, path, source.store, instructions.layout.as_ref())?;
+    // A file with entries has been a log of its own, whose votes may be those of another node.
+    if votes.is_empty() || votes.values().any(|in_file| in_file.bounds.is_some()) {
+        return Ok(None);
+    }
+    let view = LogView::new(source.store, |group, mut state| {
+        if let Some(in_file) = votes.get(group) {
+            take_newer_vote(&mut state, in_file);
+        }
+        state
+    })?;
+    Ok(Some(view))
 }
 
 /// What the request and the application say about the tables of a rollback. A layout or a schema in

@@ -21,6 +21,7 @@ use crate::rules::PurgeMark;
 use crate::rules::{Checker, Surroundings};
 use crate::store::Store;
 use crate::store::embedded::{Boundaries, ConfirmedMarks};
+use crate::store::open::app_files::take_newer_vote;
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
@@ -316,6 +317,10 @@ impl<'s> Reader<'s> {
         match self.source.store.state(group) {
             Ok(mut state) => {
                 layout_file::settle_by_stored_layout(&mut state, self.source.store, group);
+                let files = self.source.description.app_files.as_ref();
+                if let Some(in_redb) = files.and_then(|files| files.newer_votes.get(group)) {
+                    take_newer_vote(&mut state, in_redb);
+                }
                 Ok(Some(state))
             }
             Err(error) => {

@@ -225,6 +225,11 @@ pub trait Store: LogSource + RecordScan {
     fn unsplit(&self) -> Option<&dyn Store> {
         None
     }
+    /// How many groups the application has removed. Only a FastLog records that.
+    #[doc(hidden)]
+    fn removed_groups(&self) -> u64 {
+        0
+    }
     /// The HardState of a group in FastLog, without what the application's stable keys add to it.
     #[doc(hidden)]
     fn own_hard_state(&self, _group: &GroupId) -> Option<raftlog_model::HardState> {

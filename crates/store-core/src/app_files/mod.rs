@@ -3,13 +3,16 @@
 //! The FastLog has the [`NodeRecord`], and the [`Placeholder`] leads back to the FastLog. `relocation`
 //! finds the recorded paths in a node that was moved or copied, and `earlier` stands in for the record
 //! in a FastLog of an earlier release. `state` checks the store of the state machine. If the old log still
-//! exists, `old_state` compares that store with it, and `succession` the FastLog.
+//! exists, `old_state` compares that store with it, and `succession` the FastLog. `old_file` finds out what
+//! must be saved before a placeholder replaces the old log, and `votes` reads a vote that has stayed in redb.
 
 mod earlier;
+mod old_file;
 mod old_state;
 mod relocation;
 mod state;
 mod succession;
+mod votes;
 
 use std::path::{Path, PathBuf};
 
@@ -25,15 +28,18 @@ use crate::new_store::placeholder::Placeholder;
 use raftlog_model::LogState;
 use raftlog_vfs::{Fs, parent_of};
 
+pub use old_file::{OldFile, StateMachineIn};
 pub use old_state::{OldState, Resemblance, group_pattern_in, schema_of_source};
 pub use state::{
     SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb,
     kind_of_store, purged_up_to, states_of, why_outdated,
 };
 pub use succession::{
-    Succession, continues_history, has_later_vote, has_lost_records, has_moved_on, has_own_writes,
-    has_same_last_entries, is_ahead, is_earlier_copy, is_source_of,
+    Succession, continues_history, has_gained_entries, has_later_vote, has_lost_records,
+    has_moved_on, has_own_writes, has_run, has_same_last_entries, is_ahead, is_earlier_copy,
+    is_source_of, take_newer_vote, was_never_converted,
 };
+pub use votes::{NewerVotes, newer_votes_in};
 
 /// The default path of the FastLog that replaces the redb log at `old_log`.
 pub fn usual_fastlog(old_log: &Path) -> PathBuf {
@@ -70,6 +76,8 @@ pub struct AppFiles {
     pub is_no_copy: bool,
     /// `None` if the paths are inferred.
     pub record: Option<NodeRecord>,
+    /// The votes that the application keeps in redb. Empty until [`AppFiles::read_newer_votes`] has looked.
+    pub newer_votes: NewerVotes,
 }
 
 impl AppFiles {
@@ -100,6 +108,7 @@ impl AppFiles {
             was_opened: note.opaque.is_some(),
             is_no_copy: is_copy == Some(false),
             record: note.node.clone(),
+            newer_votes: NewerVotes::new(),
         };
         match &note.node {
             Some(record) => files.locate(fs, record, &note, node),

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::api::{Format, Store, StoreError};
-use crate::formats::embedded::{current_candidate, entry_at, last_index};
+use crate::formats::embedded::{current_candidate, entry_at, is_new_group, last_index};
+use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::{LAYOUT_KEY, is_vote_key};
 use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, LogState, Term};
 
 /// Whether a group with this `state` no longer ends where it ended when it was copied to the FastLog in
@@ -118,6 +120,132 @@ impl Succession {
             (true, true) => Succession::Diverged,
         })
     }
+}
+
+/// Whether an application has opened `fastlog`, as far as the log shows that.
+pub fn has_run(fastlog: &dyn Store) -> bool {
+    let shows_start = |group: &GroupId| {
+        let Ok(state) = fastlog.state(group) else { return false };
+        let note = RedbNote::read(&state.note);
+        let has_later_term =
+            note.left_terms.is_some_and(|(_, term)| state.hard.term > Some(Term(term)));
+        // The engine of 0.9.0 wrote this member at a start that left no other trace.
+        let has_mark = state.note.starts_with(br#"{"has_started":"#);
+        !is_unused(&state)
+            || has_later_term
+            || has_mark
+            || note.opaque.is_some()
+            || state.stable.contains_key(LAYOUT_KEY)
+    };
+    fastlog.removed_groups() > 0 || fastlog.groups().unwrap_or_default().iter().any(shows_start)
+}
+
+/// Whether a group in FastLog shows that a program has created it without an adapter.
+pub fn was_never_converted(state: &LogState) -> bool {
+    // The earliest conversions of hashicorp/raft's encoding wrote neither a schema nor a note.
+    state.schema.is_none()
+        && RedbNote::read(&state.note).is_of_new_log()
+        && !state.stable.contains_key(b"CurrentTerm".as_slice())
+}
+
+/// Whether the `old` log has gained entries since its conversion that `fastlog` lacks, or has a purge mark
+/// beyond the end of `fastlog`. Unlike [`Succession::of`], this ignores the votes, which can be merged.
+///
+/// # Errors
+/// If the state of a group cannot be read.
+pub fn has_gained_entries(old: &dyn Store, fastlog: &dyn Store) -> Result<bool, StoreError> {
+    let has_run = has_run(fastlog);
+    let removed_groups = fastlog.removed_groups();
+    let groups = BTreeSet::from_iter(fastlog.groups()?);
+    let mut missing_groups = 0;
+    for group in &old.groups()? {
+        let old = Side { log: old, group, state: &old.state(group)? };
+        let state = if groups.contains(group) { Some(fastlog.state(group)?) } else { None };
+        let has_returned = |state: &LogState| removed_groups > 0 && is_new_group(group, state);
+        let Some(state) = &state.filter(|state| !has_returned(state)) else {
+            missing_groups += u64::from(last_index(old.state).is_some());
+            continue;
+        };
+        let copy = Side { log: fastlog, group, state };
+        let end = last_index(state).max(state.snapshot_id().map(|id| id.index)).unwrap_or_default();
+        if purge_mark(old.state) > Some(end) || has_later_entry(old, copy) {
+            return Ok(true);
+        }
+        // Once the FastLog has run, its state machine may take snapshots in the old file, and empty the log.
+        let covered = old.state.covered_id().map(|id| id.index).max(old.state.hard.commit);
+        let is_beyond_end = covered > Some(end).max(state.hard.commit);
+        if !has_run && (is_beyond_end || may_have_installed_snapshot(old, copy)) {
+            return Ok(true);
+        }
+    }
+    Ok(missing_groups > removed_groups)
+}
+
+/// The index in the purge mark of a redb log. A snapshot does not count.
+fn purge_mark(state: &LogState) -> Option<LogIndex> {
+    match RecordedLayout::of(state) {
+        Some(description) => description.purged_index(&state.stable),
+        None => state.compacted.map(|id| id.index),
+    }
+}
+
+/// Whether the `old` log ends with an entry that its `copy` never had.
+fn has_later_entry(old: Side<'_>, copy: Side<'_>) -> bool {
+    let Some(last) = old.state.bounds.map(IndexRange::last) else { return false };
+    let term = old.entry(last).map(|entry| entry.term);
+    let own_term = copy.entry(last).map(|entry| entry.term);
+    if own_term.is_some() && own_term == term {
+        return copy.differs_at(old, last) == Some(true);
+    }
+    if was_never_converted(copy.state) {
+        return true;
+    }
+    let note = RedbNote::read(&copy.state.note);
+    let source_end = note.source_end.or(note.left_with.map(|(_, last)| last)).map(LogIndex);
+    let left_term = note.left_terms.map(|(last, _)| Term(last));
+    if source_end.is_some_and(|end| last > end) {
+        return true;
+    }
+    if source_end == Some(last) && left_term.is_some() {
+        return term > left_term;
+    }
+    // The FastLog has compacted or replaced the entry, so its term there is no lower.
+    let compacted_term = copy.state.compacted.filter(|id| id.index >= last).map(|id| id.term);
+    let reached_term = own_term.or(compacted_term).or(copy.last_term());
+    let is_beyond_end = Some(last) > last_index(copy.state);
+    (left_term.is_some() && term > left_term)
+        || term > reached_term
+        || (term == reached_term && is_beyond_end)
+}
+
+/// Whether a group with this `state` is in a later term than `other`, or has voted in the same term while
+/// `other` has not. Unlike in [`has_later_vote`], a term that `other` lacks counts as an earlier one.
+pub(super) fn has_newer_vote(state: &LogState, other: &LogState) -> bool {
+    // An adapter leaves out a vote that only the application can read.
+    let is_opaque = RedbNote::read(&other.note).opaque == Some(true);
+    let lacks_vote = current_candidate(&other.hard).is_none() && !is_opaque;
+    let adds_vote = lacks_vote && current_candidate(&state.hard).is_some();
+    let term = state.hard.term.unwrap_or_default();
+    let other_term = other.hard.term.unwrap_or_default();
+    term > other_term || (term == other_term && adds_vote)
+}
+
+/// Gives a group in FastLog the term and the vote that it has in the `old` redb file, if those are newer.
+/// Returns whether they are.
+pub fn take_newer_vote(state: &mut LogState, old: &LogState) -> bool {
+    if !has_newer_vote(old, state) {
+        return false;
+    }
+    state.hard.term = old.hard.term;
+    state.hard.vote.clone_from(&old.hard.vote);
+    // The application may read its own records instead of the HardState.
+    for (key, value) in &old.stable {
+        let has_place = state.schema == old.schema || state.stable.contains_key(key);
+        if has_place && is_vote_key(old, key) {
+            state.stable.insert(key.clone(), value.clone());
+        }
+    }
+    true
 }
 
 /// A group in one of two logs.

@@ -105,6 +105,10 @@ impl Store for StoreView {
         self.store.unsplit()
     }
 
+    fn removed_groups(&self) -> u64 {
+        self.store.removed_groups()
+    }
+
     fn own_hard_state(&self, group: &GroupId) -> Option<raftlog_model::HardState> {
         self.store.own_hard_state(group)
     }

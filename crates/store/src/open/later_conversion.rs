@@ -12,12 +12,14 @@ use crate::api::{
 };
 use crate::formats::redb::described::ConfirmedLayout;
 use crate::open::app_files::{
-    AppFiles, Succession, continues_history, has_own_writes, is_same_place, usual_fastlog,
+    AppFiles, OldFile, StateMachineIn, Succession, continues_history, has_gained_entries,
+    has_own_writes, has_run, is_same_place, is_source_of, states_of, usual_fastlog,
+    was_never_converted,
 };
 use crate::open::{Found, Input, OpenStore, Opener, recognise};
 use crate::servers::original_of;
 use crate::target::placeholder::Placeholder;
-use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 use raftlog_model::{Finding, Rule, Severity};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
@@ -27,13 +29,13 @@ use raftlog_vfs::{Clock, Fs, parent_of};
 pub struct OldLogFinding {
     /// What is wrong.
     pub finding: Finding,
-    /// Whether the node has two logs of which neither can replace the other, so that it must not start.
-    pub is_divergence: bool,
+    /// Whether the node must not start, or its application will refuse to.
+    pub prevents_start: bool,
 }
 
 impl OldLogFinding {
     fn note(finding: Finding) -> OldLogFinding {
-        OldLogFinding { finding, is_divergence: false }
+        OldLogFinding { finding, prevents_start: false }
     }
 }
 
@@ -84,10 +86,13 @@ pub(super) fn note_later_conversion(
                 files.as_ref().and_then(|_| Succession::of(store.as_ref(), other.store.as_ref()));
             // A log in the place of a placeholder need not descend from the one that was converted.
             let has_replaced_placeholder = files.as_ref().is_some_and(had_placeholder);
+            // A conversion in place keeps the newer of two votes.
+            let has_entries =
+                || !matches!(has_gained_entries(store.as_ref(), other.store.as_ref()), Ok(false));
             match succession {
-                Some(Succession::Diverged) => {
+                Some(Succession::Diverged) if has_replaced_placeholder || has_entries() => {
                     let finding = divergence(log, &place.file);
-                    put_back = Some(OldLogFinding { finding, is_divergence: true });
+                    put_back = Some(OldLogFinding { finding, prevents_start: true });
                     remedy = choose_log();
                 }
                 Some(Succession::FastLogIsOutdated) if !has_replaced_placeholder => continue,
@@ -98,7 +103,7 @@ pub(super) fn note_later_conversion(
                     let finding =
                         replaced_placeholder(log, &place.file).with_remedy(remedy.clone());
                     put_back
-                        .get_or_insert(OldLogFinding { finding, is_divergence: may_lose_writes });
+                        .get_or_insert(OldLogFinding { finding, prevents_start: may_lose_writes });
                 }
                 _ => {}
             }
@@ -107,8 +112,8 @@ pub(super) fn note_later_conversion(
         *finding = leftover(&place.file, place.len_bytes, &explanation).with_remedy(remedy);
         description.later_log = Some(place.file.to_path_buf());
     }
-    if let Some(OldLogFinding { finding, is_divergence }) = put_back {
-        if is_divergence {
+    if let Some(OldLogFinding { finding, prevents_start }) = put_back {
+        if prevents_start {
             description.divergence = Some(finding.clone());
         }
         description.findings.push(finding);
@@ -137,6 +142,14 @@ pub fn check_old_log(
     }
 
     let fastlog = opened.store.as_ref();
+    let is_beside = is_same_place(fs.as_ref(), parent_of(old_log), parent_of(&files.fastlog));
+    let mut unused = None;
+    if is_beside && !had_placeholder(&files) {
+        match check_old_file(fs, &files, old_log, fastlog) {
+            Some(found) if found.prevents_start => return Some(found),
+            note => unused = note,
+        }
+    }
     let alone = OpenOptions { alone: true, ..OpenOptions::default() };
     let options = ConfirmedLayout::added_to(ConfirmedLayout::of(fastlog, None).as_ref(), &alone);
     let old = OpenStore::open(fs, clock, old_log, &options, &mut unwatched).ok()?;
@@ -144,10 +157,9 @@ pub fn check_old_log(
         return None;
     }
     // A conversion into another directory may be a trial, which has writes that nobody needs.
-    let is_in_node = is_same_place(fs.as_ref(), parent_of(old_log), parent_of(&files.fastlog))
-        || (had_placeholder(&files) && files.original.is_none());
+    let is_in_node = is_beside || (had_placeholder(&files) && files.original.is_none());
     match Succession::of(old.store.as_ref(), fastlog)? {
-        Succession::FastLogIsCurrent => None,
+        Succession::FastLogIsCurrent => unused,
         Succession::FastLogIsOutdated => {
             Some(OldLogFinding::note(outdated(&old, &files.fastlog, fastlog)))
         }
@@ -156,9 +168,63 @@ pub fn check_old_log(
             if !is_in_node {
                 finding = finding.as_severity(Severity::Info);
             }
-            Some(OldLogFinding { finding, is_divergence: is_in_node })
+            Some(OldLogFinding { finding, prevents_start: is_in_node })
         }
     }
+}
+
+/// The finding for a redb file at `old_log`, beside the `fastlog` with these `files`. `None` if the node may
+/// just as well continue on redb, or if the file cannot be read.
+fn check_old_file(
+    fs: &Arc<dyn Fs>,
+    files: &AppFiles,
+    old_log: &Path,
+    fastlog: &dyn Store,
+) -> Option<OldLogFinding> {
+    let old = OldFile::open(fs, old_log, fastlog, None).ok()?;
+    if let Some(log) = old.log() {
+        if old.has_gained_entries().ok()? {
+            let has_own_history = states_of(fastlog).iter().any(|(_, state)| {
+                was_never_converted(state) && (state.bounds.is_some() || state.hard.term.is_some())
+            });
+            let is_outdated = Succession::of(log, fastlog)? == Succession::FastLogIsOutdated;
+            let finding = divergence(old_log, &files.fastlog);
+            let prevents_start = has_run(fastlog) && (has_own_history || !is_outdated);
+            return prevents_start.then_some(OldLogFinding { finding, prevents_start });
+        }
+        let is_rolled_back = !is_source_of(log, fastlog) && !has_own_writes(fastlog, log);
+        if is_rolled_back && states_of(log).iter().any(|(_, state)| state.bounds.is_some()) {
+            return None;
+        }
+    }
+    let mut command = vec![
+        Word::shell("raftlog migrate "),
+        Word::Node(old_log.to_owned()),
+        Word::shell(" --to fastlog --in-place"),
+    ];
+    if old.has_newer_vote() || old.state_machine(files).ok()? == StateMachineIn::OldFile {
+        command.push(Word::shell(" --other-tables-to "));
+        command.push(Word::Unused(old_log.with_file_name("state.redb"), ""));
+    }
+    let procedure = Procedure::new("retire-redb-file", Loss::Nothing);
+    if !has_run(fastlog) {
+        let found = "no application has run on this FastLog. Only a build that imports the redb log starts \
+            beside that file";
+        let procedure =
+            procedure.step("for any other FastLog build, retire the redb file", command);
+        let finding = Finding::note(Rule::STRAY_FILES, found).at(place_of(&files.fastlog));
+        return Some(OldLogFinding::note(
+            finding.as_severity(Severity::Info).with_remedy(Remedy::from(procedure)),
+        ));
+    }
+    let found = format!(
+        "the application has run on {}, and does not start there until a placeholder has replaced this file",
+        files.fastlog.display()
+    );
+    let procedure = procedure.step("keep the FastLog, and retire the redb file", command);
+    let finding = Finding::note(Rule::HARMFUL_START, found).at(place_of(old_log));
+    let finding = finding.as_severity(Severity::Warning).with_remedy(Remedy::from(procedure));
+    Some(OldLogFinding { finding, prevents_start: true })
 }
 
 /// The FastLog whose conversion has split `file` off the redb log `opened`, if the application has gone on

@@ -296,8 +296,11 @@ impl Opener<'_> {
             if options.alone { None } else { snapshots_for(fs, store.as_ref(), &description)? };
         let mut opened = OpenStore { store, description, snapshots };
         if !options.alone {
-            opened.description.app_files =
-                Input::from(&opened).app_files(fs.as_ref()).map(Box::new);
+            let mut files = Input::from(&opened).app_files(fs.as_ref());
+            if let Some(files) = &mut files {
+                files.read_newer_votes(fs.as_ref(), opened.store.as_ref());
+            }
+            opened.description.app_files = files.map(Box::new);
             note_kept_logs(fs, clock, (&mut opened, options), watch)?;
         }
         if !options.alone && !options.live {

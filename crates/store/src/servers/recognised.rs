@@ -100,7 +100,8 @@ pub struct Recognised {
     /// See [`Recognised::stated_id`].
     pub(crate) stated_id: Option<String>,
     /// What a FastLog records of its node. It is known once the store is open.
-    pub(crate) app_files: Option<Box<AppFiles>>,
+    #[doc(hidden)]
+    pub app_files: Option<Box<AppFiles>>,
     /// The state of the first log of a damaged store, which shows its Raft library.
     pub(crate) salvaged_state: Option<Box<LogState>>,
 }

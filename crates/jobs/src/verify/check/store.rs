@@ -45,7 +45,7 @@ impl Check<'_> {
         let mut divergence = opened.description.divergence.clone();
         if location.is_real_disk() && !request.open.alone {
             if let Some(found) = check_old_log(self.fs, self.clock, &opened) {
-                if found.is_divergence {
+                if found.prevents_start {
                     divergence = Some(found.finding.clone());
                 }
                 outcome.add([found.finding].into_iter().collect());

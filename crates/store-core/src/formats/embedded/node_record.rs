@@ -96,6 +96,12 @@ impl NodeRecord {
         if is_foreign || !is_of_redb {
             return;
         }
+        self.put_in(&mut note);
+        note.source_end = source_end.map(|index| index.0).or(note.source_end);
+        group.note = note.write();
+    }
+
+    pub(crate) fn put_in(&self, note: &mut RedbNote) {
         let other_tables = match note.other_tables {
             Some(Whereabouts::SplitOff) => self.state.as_deref(),
             Some(Whereabouts::LeftBehind) => self.old_log.as_deref(),
@@ -106,8 +112,6 @@ impl NodeRecord {
             note.other_tables_file = Some(file.to_string_lossy().into_owned());
         }
         note.node = Some(self.clone());
-        note.source_end = source_end.map(|index| index.0).or(note.source_end);
-        group.note = note.write();
     }
 }
 

@@ -52,7 +52,8 @@ pub static PROFILE: Profile = Profile {
 };
 
 /// Converts a FastLog engine error.
-fn store_error(dir: &Path, error: Error) -> StoreError {
+#[doc(hidden)]
+pub fn store_error(dir: &Path, error: Error) -> StoreError {
     match error {
         Error::Io(error) | Error::Poisoned { cause: error, .. } => {
             StoreError::Io(copy_error(&error))

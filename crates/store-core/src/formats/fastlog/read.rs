@@ -240,6 +240,10 @@ impl Store for FastLogStore {
         self.view.anchor().map(|anchor| anchor.settings.level)
     }
 
+    fn removed_groups(&self) -> u64 {
+        self.view.removed_groups()
+    }
+
     fn own_hard_state(&self, group: &GroupId) -> Option<HardState> {
         self.view.state(group).map(|state| state.hard)
     }

@@ -50,7 +50,7 @@ pub(in crate::formats::redb) use {applied::fault_if_behind, intact::IntactTables
 pub(crate) use {
     applied::{AppliedKeys, Row, rows_of_small_tables},
     file::RedbFile,
-    keys::{is_key_of_raftlog, record_ends},
+    keys::{is_key_of_raftlog, is_vote_key, origin_of, record_ends},
     log_marks::names_purge_mark,
     split::has_only_tables_of,
 };

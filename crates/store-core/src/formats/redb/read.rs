@@ -35,7 +35,7 @@ use crate::formats::redb::survey::{ReadPage, survey};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::{length, scan};
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{Fault, GroupId, IndexRange, LogState};
 use raftlog_vfs::Held;
 
 /// The count of a check that says how many persistent savepoints a file has. Absent if it has none.

@@ -45,7 +45,7 @@ impl RecordedLayout {
     }
 
     /// The index in the purge mark, even if its term is not known.
-    pub(in crate::formats) fn purged_index(&self, stable: &StableMap) -> Option<LogIndex> {
+    pub(crate) fn purged_index(&self, stable: &StableMap) -> Option<LogIndex> {
         Records { description: self, stable }.number(Role::Purged).map(LogIndex)
     }
 

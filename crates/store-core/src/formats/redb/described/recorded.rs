@@ -293,6 +293,25 @@ impl RecordedLayout {
         self.layout.fields(Role::Applied).all(|(record, _)| self.keeps(record))
     }
 
+    /// The description of a `layout` that no conversion has recorded.
+    pub(in crate::formats) fn of_layout(layout: &LogLayout) -> RecordedLayout {
+        let types = layout.file.as_ref().map(|file| file.types().unwrap_or_default());
+        RecordedLayout::new(layout.clone(), types.unwrap_or_default())
+    }
+
+    /// The same tables, in which only the entries count as rows of the log.
+    pub(in crate::formats) fn without_records(&self) -> RecordedLayout {
+        let mut description = self.clone();
+        description.layout.records.clear();
+        description
+    }
+
+    /// Whether a record with this stable key has the term or the vote.
+    pub(crate) fn has_vote_at(&self, key: &[u8]) -> bool {
+        let record = self.layout.record(key);
+        record.is_some_and(|record| record.fields.keys().any(|role| role.is_term_or_vote()))
+    }
+
     /// Whether a stable key belongs to the log, and not to the state machine.
     pub(in crate::formats) fn is_log_key(&self, key: &[u8]) -> bool {
         let record = self.layout.records.iter().find(|record| record.stable_key() == key);

@@ -52,7 +52,7 @@ impl Applied {
 }
 
 /// The redb schema and the tables of a log; `None` if it has no redb schema.
-pub(super) fn origin_of(state: &LogState) -> Option<(&'static Schema, Layout)> {
+pub(crate) fn origin_of(state: &LogState) -> Option<(&'static Schema, Layout)> {
     let name = state.schema.as_deref()?;
     let schema = schemas::named(name.split_once(':').map_or(name, |(raw, _)| raw))?;
     let layout = RedbNote::read(&state.note).layout;
@@ -156,6 +156,16 @@ pub(super) fn may_be_shared(codec: ValueCodec, records: &RecordTables) -> bool {
 /// belongs to the log.
 pub fn is_log_key(state: &LogState, key: &[u8]) -> bool {
     log_keys(state)(key)
+}
+
+/// Whether a stable key of the redb log with this `state` has its term or its vote.
+pub(crate) fn is_vote_key(state: &LogState, key: &[u8]) -> bool {
+    if let Some(description) = RecordedLayout::of(state) {
+        return description.has_vote_at(key);
+    }
+    let record = origin_of(state).and_then(|(_, layout)| StateRecord::of(key, &layout.confs));
+    record == Some(StateRecord::HardState)
+        || matches!(key, b"CurrentTerm" | b"LastVoteTerm" | b"LastVoteCand")
 }
 
 /// [`is_log_key`] for many keys.

@@ -58,9 +58,14 @@ impl Leftovers {
         }
     }
 
+    /// Whether a record had this `value` at the conversion.
+    pub(crate) fn has_value(&self, value: &[u8]) -> bool {
+        self.values.contains(&crc32(value))
+    }
+
     /// Whether the row `name` has had `number` in its `value` since the conversion.
     pub(super) fn has(&self, name: &[u8], value: &[u8], number: u64) -> bool {
-        self.values.contains(&crc32(value))
+        self.has_value(value)
             || self.indexes.contains(&checksum(name, number)) && holds(value, number)
     }
 }

@@ -75,6 +75,29 @@ impl Split {
         source: &dyn Store,
         progress: &mut Progress<'_>,
     ) -> Result<Split, StoreError> {
+        let keeps_records = false;
+        Split::read_with(fs, source, keeps_records, progress)
+    }
+
+    /// For a redb file without a log, all of whose tables go to the new file.
+    pub(crate) fn of_whole_file(
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        progress: &mut Progress<'_>,
+    ) -> Result<Split, StoreError> {
+        let file = RedbFile::open(fs.as_ref(), path)?;
+        file.check(progress)?;
+        let kept = KeptTables::read(&file, file.tables.clone(), Vec::new(), progress)?;
+        Ok(Split { fs: Arc::clone(fs), file, schema: schemas::described(true), kept })
+    }
+
+    /// Like [`Split::read`]. With `keeps_records`, the new file lacks only the entries.
+    pub(crate) fn read_with(
+        fs: &Arc<dyn Fs>,
+        source: &dyn Store,
+        keeps_records: bool,
+        progress: &mut Progress<'_>,
+    ) -> Result<Split, StoreError> {
         let path = source.files().first().map(|file| file.path.clone()).unwrap_or_default();
         let refused = |what: String, way_out: &str| StoreError::Refused {
             path: path.clone(),
@@ -107,19 +130,22 @@ impl Split {
             Some(description) => {
                 let (own, kept): (Vec<Table>, Vec<Table>) =
                     file.tables.iter().cloned().partition(|table| description.has_table(table));
+                let left_out =
+                    if keeps_records { description.without_records() } else { description.clone() };
                 let mut shared = Vec::new();
                 for table in &own {
                     // A program expects the tables of its records to exist, even if they are empty.
                     let is_shared = others.contains(&table.name)
                         || !description.is_log_table(table)
                         || description.splits_log_table();
-                    if is_shared {
-                        shared.push(CopiedTable::new(table, Some(&description), true));
+                    let copied = CopiedTable::new(table, Some(&left_out), true);
+                    if is_shared || (keeps_records && copied.count(&file.pages)? > 0) {
+                        shared.push(copied);
                     }
                 }
                 (schemas::described(true), kept, shared)
             }
-            None => divide(&file, &others, state.as_ref())?,
+            None => divide(&file, &others, state.as_ref(), keeps_records)?,
         };
         let kept = KeptTables::read(&file, kept, shared, progress)?;
         Ok(Split { fs: Arc::clone(fs), file, schema, kept })
@@ -234,6 +260,7 @@ fn divide(
     file: &RedbFile,
     others: &BTreeSet<String>,
     state: Option<&LogState>,
+    keeps_records: bool,
 ) -> Result<(&'static Schema, Vec<Table>, Vec<CopiedTable>), StoreError> {
     let (kept, own): (Vec<Table>, Vec<Table>) =
         file.tables.iter().cloned().partition(|table| others.contains(&table.name));
@@ -249,10 +276,11 @@ fn divide(
         let (log_keys, by_redb_2) = (log_keys.clone(), table.is_of_redb_2());
         CopiedTable::without(&table, move |key| {
             let row = records.key.split_group(key, by_redb_2).map_or(key, |(_, rest)| rest);
-            log_keys.has(std::slice::from_ref(&records), &records.stable_key(row))
+            !keeps_records && log_keys.has(std::slice::from_ref(&records), &records.stable_key(row))
         })
     };
     let shared = assigned.groups.into_values().flat_map(|tables| tables.record_tables);
-    let shared = shared.filter(|(records, _)| may_be_shared(codec, records)).map(copied);
+    let shared =
+        shared.filter(|(records, _)| keeps_records || may_be_shared(codec, records)).map(copied);
     Ok((assigned.schema, kept, shared.collect()))
 }

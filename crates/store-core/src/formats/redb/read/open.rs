@@ -3,22 +3,25 @@
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use crate::api::{Names, RedbFormat, RedbSchema, StoreError, StoreFile, describe_group, io_error};
+use crate::api::{
+    Names, RedbFormat, RedbSchema, Store, StoreError, StoreFile, describe_group, io_error,
+};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::commit::{
     ChosenCommit, choose_commit, ensure_supported_version, first_damage,
 };
-use crate::formats::redb::described::Reading;
+use crate::formats::redb::described::{Found, LogLayout, Reading, RecordedLayout};
 use crate::formats::redb::format::{HEADER_BYTES, Header, Slot};
 use crate::formats::redb::map_style::MapStyle;
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::origin_of;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::read::{FileLayout, RedbStore};
 use crate::formats::redb::schema::AssignedTables;
-use crate::formats::redb::search::{Log, search, search_alone, search_named};
+use crate::formats::redb::search::{Log, assign, search, search_alone, search_named};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::formats::redb::{schemas, stable};
-use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex};
+use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState};
 use raftlog_vfs::{Fs, Held, OpenMode};
 
 impl RedbStore {
@@ -37,6 +40,50 @@ impl RedbStore {
     ) -> Result<RedbStore, StoreError> {
         let find = |pages: &Pages, tables: &[Table]| search_alone(pages, tables, given);
         RedbStore::of_file(fs, path, lock, find)
+    }
+
+    /// Opens what the file at `path` still has of the log that has moved to a FastLog with this `group`. The
+    /// tables need not exist. `given` replaces any layout that the FastLog records. `None` if neither names the
+    /// tables, and the file has no log. No lock is taken.
+    ///
+    /// # Errors
+    /// As [`RedbStore::open`].
+    #[doc(hidden)]
+    pub fn open_remains(
+        fs: &dyn Fs,
+        path: &Path,
+        group: &LogState,
+        given: Option<&LogLayout>,
+    ) -> Result<Option<RedbStore>, StoreError> {
+        let find = |pages: &Pages, tables: &[Table]| {
+            let recorded = RecordedLayout::of_copied_rows(group);
+            let named = origin_of(group).filter(|_| recorded.is_none());
+            let has_tables = !RedbNote::read(&group.note).tables_unknown;
+            if let Some((schema, layout)) = named.filter(|_| has_tables) {
+                let (mut assigned, others) = assign(pages, tables, schema, layout)?;
+                assigned.others = others;
+                // An import through the application's own store records only the usual names.
+                if !assigned.groups.is_empty() {
+                    return Ok(Log::named(assigned));
+                }
+            }
+            let mut description = match (recorded, given) {
+                (Some(recorded), None) => recorded,
+                (_, Some(given)) => RecordedLayout::of_layout(given),
+                (None, None) => return search_alone(pages, tables, &RedbSchema::default()),
+            };
+            (description, _) = Found::records_in(pages, tables, &description)?;
+            if !description.types.contains_key(&description.layout.log.table) {
+                return search_alone(pages, tables, &RedbSchema::default());
+            }
+            Log::described(pages, tables, Reading::recorded(&description))
+        };
+        match RedbStore::of_file(fs, path, None, find) {
+            Ok(store) if store.other_contents().len() < store.tables.len() => Ok(Some(store)),
+            Ok(store) if store.holds_something() => Ok(Some(store)),
+            Ok(_) | Err(StoreError::NotFound { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     /// Like [`RedbStore::open`], for a program that reads its rows and records with its own types.

@@ -1,0 +1,319 @@
+//! Retires the redb file of a node that already has its FastLog, and keeps that FastLog with all its writes.
+//!
+//! One change gives the FastLog the record of its node and the newer vote, moves the state machine to a
+//! file of its own, and replaces the redb file with the placeholder.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::change::{Change, Changed, Goal, Lease, Log, Origin, replace_with_placeholder};
+use crate::event::{Observer, Phase};
+use crate::gate::{self, Gate};
+use crate::in_place::plan::start_on_fastlog;
+use crate::in_place::{Conversion, TwoLogs, amended_copy};
+use crate::layout_file;
+use crate::migrate::{self, LossName, watched};
+use crate::model::change::Action;
+use crate::model::{IoError, Severity};
+use crate::rehearsal;
+use crate::store::fastlog::FastLogStore;
+use crate::store::open::app_files::{
+    AppFiles, OldFile, StateMachineIn, app_files_at, has_run, is_same_place, states_of,
+};
+use crate::store::redb::described::LogLayout;
+use crate::store::redb::other_tables::{Progress, Whereabouts};
+use crate::store::target::Target;
+use crate::store::{Format, Store, StoreError, unused_name};
+use crate::vfs::parent_of;
+
+/// Why the redb file cannot be retired.
+#[derive(Debug)]
+pub enum Refusal {
+    /// The file has data that needs a new redb file, and none was named.
+    NeedsFile {
+        /// The redb file.
+        path: PathBuf,
+        /// What it has, as a clause.
+        what: &'static str,
+        /// Whether the operator may accept the loss of that data instead.
+        may_be_lost: bool,
+    },
+    /// Any other reason.
+    Other(StoreError),
+}
+
+impl From<StoreError> for Refusal {
+    fn from(error: StoreError) -> Refusal {
+        Refusal::Other(error)
+    }
+}
+
+impl From<Refusal> for StoreError {
+    fn from(refusal: Refusal) -> StoreError {
+        match refusal {
+            Refusal::NeedsFile { path, what, .. } => {
+                refused(&path, what, "name a new redb file for it with --other-tables-to")
+            }
+            Refusal::Other(error) => error,
+        }
+    }
+}
+
+/// A retirement that nothing speaks against.
+pub struct Retirement<'r> {
+    logs: &'r TwoLogs,
+    fastlog: FastLogStore,
+    files: AppFiles,
+    layout: Option<LogLayout>,
+    /// The new file for everything in the redb file but the log.
+    moved_to: Option<&'r Path>,
+    /// What becomes of the state machine, if it is still in the redb file.
+    other_tables: Option<Whereabouts>,
+    /// What the operator must observe afterwards.
+    conditions: Vec<String>,
+}
+
+impl<'r> Retirement<'r> {
+    /// Compares the two `logs` of a locked node. Nothing is written.
+    ///
+    /// # Errors
+    /// If a log is damaged, or the change would lose entries, a vote or the state machine.
+    pub fn plan(
+        gate: &Gate<'_>,
+        logs: &'r TwoLogs,
+        conversion: &'r Conversion,
+        observer: &mut dyn Observer,
+    ) -> Result<Retirement<'r>, Refusal> {
+        let fs = gate.fs.as_ref();
+        let old_log = logs.old_log.as_path();
+        let fastlog = FastLogStore::open(gate.fs, &logs.fastlog)?;
+        let mut faults = fastlog.opening_faults().iter();
+        if let Some(damage) = faults.find(|fault| fault.severity == Severity::Error) {
+            return Err(StoreError::from(damage.clone()).into());
+        }
+        let durability = conversion.request.durability;
+        if durability.is_some() && durability != fastlog.durability() {
+            let what = "this FastLog is kept, so it does not get another durability";
+            let way_out = "run the command without --durability, and then again with it";
+            return Err(refused(&logs.fastlog, what, way_out).into());
+        }
+        let node = parent_of(old_log);
+        let files = app_files_at(gate.fs, &logs.fastlog, node)
+            .unwrap_or_else(|| AppFiles::read(fs, &Default::default(), &logs.fastlog, node));
+        files.refuse_linked_copy(fs, node)?;
+
+        let layout = LogLayout::given_in(&gate.open.redb).or_else(|| stored_layout(&fastlog));
+        let old = OldFile::open(gate.fs, old_log, &fastlog, layout.as_ref())?;
+        with_progress(Phase::Verifying, observer, |progress| old.check(progress))?;
+        if old.has_gained_entries()? {
+            return Err(two_histories(logs, &fastlog).into());
+        }
+
+        let state_machine = old.state_machine(&files)?;
+        let moved_to = new_file(gate, conversion, old_log, &old, &state_machine)?;
+        let other_tables = match (&state_machine, moved_to) {
+            (StateMachineIn::SplitFile(_), _) | (StateMachineIn::Neither, None) => None,
+            (_, Some(_)) => Some(Whereabouts::SplitOff),
+            (_, None) => Some(Whereabouts::LeftBehind),
+        };
+        let state = moved_to.filter(|_| other_tables.is_some());
+        let mut conditions = vec![start_on_fastlog(old_log, state, gate.dry_run)];
+        conditions.extend(moved_to.and_then(|file| about_votes(&old, file)));
+        drop(old);
+        Ok(Retirement { logs, fastlog, files, layout, moved_to, other_tables, conditions })
+    }
+
+    /// Carries out the change, or only checks it in a dry run.
+    ///
+    /// # Errors
+    /// If the new files cannot be written, or do not pass the gate.
+    pub fn run(
+        &self,
+        gate: &Gate<'_>,
+        lease: &mut Lease<'_>,
+        origin: &Origin,
+        observer: &mut dyn Observer,
+    ) -> Result<Changed, gate::Error> {
+        if !gate.dry_run {
+            let change = self.write(gate, lease, observer)?;
+            return Ok(gate.execute(lease, origin, &change, observer)?.0);
+        }
+        let unwritten = lease.scratch(gate.dry_run)?;
+        let places = [self.logs.fastlog.as_path()].into_iter().chain(self.moved_to);
+        let install = |at: &Path| Action::Install { new: unwritten.clone(), at: at.to_owned() };
+        let plan = self.change(gate, places.map(install).collect());
+        let (mut changed, _) = gate.execute(lease, origin, &plan, observer)?;
+        let sources = [&self.logs.old_log, &self.logs.fastlog];
+        if sources.iter().all(|path| rehearsal::fits_in_memory(gate.fs.as_ref(), path)) {
+            let rehearsed = gate.rehearse(lease, origin, observer, |gate, lease, observer| {
+                self.write(gate, lease, observer)
+            })?;
+            changed.add_rehearsal(rehearsed);
+        }
+        Ok(changed)
+    }
+
+    /// Writes the new files, and returns the change that installs them.
+    fn write(
+        &self,
+        gate: &Gate<'_>,
+        lease: &mut Lease<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Change, gate::Error> {
+        let TwoLogs { old_log, fastlog } = self.logs;
+        let old = OldFile::open(gate.fs, old_log, &self.fastlog, self.layout.as_ref())?;
+        let state = self.moved_to.filter(|_| self.other_tables.is_some());
+        let record = old.record(&self.files, state);
+        let amend = |group: &_, state: &mut _| old.amend(group, state, &record, self.other_tables);
+        let copy = lease.scratch(gate.dry_run)?;
+        let mut actions = amended_copy::write(gate.fs, fastlog, &copy, &amend, observer)?;
+        if let Some(file) = self.moved_to {
+            let new = unused_name(gate.fs.as_ref(), &copy, ".redb");
+            let target = Target::check(Arc::clone(gate.fs), &new, true)?;
+            let target = target.with_permissions_of(old_log)?;
+            with_progress(Phase::Copying, observer, |progress| {
+                write_split(&old, target, progress)
+            })?;
+            actions.push(Action::Install { new, at: file.to_owned() });
+        }
+        Ok(self.change(gate, actions))
+    }
+
+    /// The change that carries out these `actions`, and writes the placeholder.
+    fn change(&self, gate: &Gate<'_>, mut actions: Vec<Action>) -> Change {
+        let TwoLogs { old_log, fastlog } = self.logs;
+        actions.push(replace_with_placeholder(gate.fs.as_ref(), old_log, fastlog));
+        let mut change = Change::conversion(Change::of(actions));
+        change.new_log = Some(Log::new(fastlog, Format::FastLog));
+        change.current_log = Some(fastlog.clone());
+        // The application has run on these entries, however raftlog reads them.
+        change.goal = Goal::NoNewError;
+        change.conditions.clone_from(&self.conditions);
+        change
+    }
+}
+
+/// The layout that the application has given to its FastLog.
+fn stored_layout(fastlog: &dyn Store) -> Option<LogLayout> {
+    let (_, first) = states_of(fastlog).into_iter().next()?;
+    layout_file::parse(layout_file::text_in(&first)?).ok()
+}
+
+/// The new file that gets everything in the `old` file but the log. `None` if no such file is needed.
+fn new_file<'c>(
+    gate: &Gate<'_>,
+    conversion: &'c Conversion,
+    old_log: &Path,
+    old: &OldFile<'_>,
+    state_machine: &StateMachineIn,
+) -> Result<Option<&'c Path>, Refusal> {
+    let fs = gate.fs.as_ref();
+    let mut file = conversion.other_tables_to.as_deref();
+    match state_machine {
+        StateMachineIn::OldFileInsteadOf(split) => {
+            let what = format!(
+                "this state machine is outdated, because the application has continued with the one in {}",
+                old_log.display()
+            );
+            let way_out =
+                "move it out of the directory, and name a new file with --other-tables-to";
+            return Err(refused(split, &what, way_out).into());
+        }
+        StateMachineIn::SplitFile(split) => {
+            file = file.filter(|file| !is_same_place(fs, file, split));
+            if file.is_some() && !old.has_newer_vote() {
+                let what = "the conversion has already moved the state machine to this file";
+                let way_out = "omit --other-tables-to. If the application has never used this file, \
+                    move it out of the directory instead";
+                return Err(refused(split, what, way_out).into());
+            }
+        }
+        StateMachineIn::OldFile | StateMachineIn::Neither => {}
+    }
+    if let Some(file) = file {
+        migrate::refuse_leftover_state(fs, file)?;
+        Target::check(Arc::clone(gate.fs), file, true)?;
+        return Ok(Some(file));
+    }
+    let path = old_log.to_owned();
+    if old.has_newer_vote() {
+        let what =
+            "this file has a newer vote than the FastLog, so the application may still vote in it";
+        return Err(Refusal::NeedsFile { path, what, may_be_lost: false });
+    }
+    let accepts_loss = conversion.request.allow_loss.contains(&LossName::OtherTables);
+    if *state_machine == StateMachineIn::OldFile && !accepts_loss {
+        let what = "this file also has other data of the application, which the FastLog lacks";
+        return Err(Refusal::NeedsFile { path, what, may_be_lost: true });
+    }
+    Ok(None)
+}
+
+/// What the operator must know if the new `file` gets the vote.
+fn about_votes(old: &OldFile<'_>, file: &Path) -> Option<String> {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    if old.has_newer_vote() {
+        return Some(format!(
+            "the redb file had the newer vote, which goes into the FastLog and also stays in {name}: \
+             an application that still votes in redb must open {name}"
+        ));
+    }
+    old.may_have_records_in_use().then(|| {
+        format!("the term and the vote also stay in {name}, in case the application votes there")
+    })
+}
+
+fn write_split(
+    old: &OldFile<'_>,
+    target: Target,
+    progress: &mut Progress<'_>,
+) -> Result<(), StoreError> {
+    let split = old.split(progress)?;
+    let sealed = split.write(target, progress)?;
+    if let Some(difference) = split.difference(&sealed, progress)? {
+        let error = io::Error::other(format!("it differs from its source: {difference}"));
+        return Err(IoError::new("write", &sealed.partial(), error).into());
+    }
+    sealed.publish().map(drop)
+}
+
+/// Runs `work` as a phase that counts bytes.
+fn with_progress(
+    phase: Phase,
+    observer: &mut dyn Observer,
+    work: impl FnOnce(&mut Progress<'_>) -> Result<(), StoreError>,
+) -> Result<(), StoreError> {
+    watched(phase, observer, work).map_err(|error| match error {
+        migrate::Error::Store(error) => error,
+        _ => StoreError::Stopped,
+    })
+}
+
+/// The refusal for a redb log that has gained entries.
+fn two_histories(logs: &TwoLogs, fastlog: &dyn Store) -> StoreError {
+    let old_log = logs.old_log.display();
+    let path = logs.fastlog.display();
+    let what = format!("this log has entries or a purge mark that {path} lacks");
+    let way_out = if has_run(fastlog) {
+        format!(
+            "do not delete either log. If there are other voters, let this node rejoin under a new id. \
+             A sole voter loses the writes that only the other log has, whichever log it keeps. To keep \
+             the FastLog, move {old_log} out of the directory. To keep the redb log, move {path} out, \
+             and run this command again"
+        )
+    } else {
+        format!(
+            "no application has run on {path}: move it out of the directory, and run this command again"
+        )
+    };
+    refused(&logs.old_log, &what, &way_out)
+}
+
+fn refused(path: &Path, what: &str, way_out: &str) -> StoreError {
+    StoreError::Refused {
+        path: path.to_owned(),
+        what: what.to_owned(),
+        way_out: way_out.to_owned(),
+    }
+}

@@ -1,0 +1,126 @@
+//! Finds a FastLog whose redb file no placeholder has replaced yet.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::in_place::Conversion;
+use crate::store::embedded::StoreKind;
+use crate::store::fastlog::{ANCHOR_FILE, FastLogStore};
+use crate::store::open::app_files::{
+    OldState, app_files_at, is_same_place, kind_of_store, namesake,
+};
+use crate::store::open::recognise;
+use crate::store::target::imported::export_number;
+use crate::store::target::placeholder::Placeholder;
+use crate::store::{Format, Found, OpenOptions, unwatched};
+use crate::vfs::{Fs, parent_of};
+
+/// A redb file, and the FastLog that takes the place of its log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TwoLogs {
+    /// The redb file. It need not have a log any more.
+    pub old_log: PathBuf,
+    /// The FastLog.
+    pub fastlog: PathBuf,
+}
+
+impl TwoLogs {
+    /// `None` unless the `conversion` of the node at `path` leads to a FastLog that exists. A FastLog in
+    /// another directory may be a trial, so it counts only if it is the target of the conversion.
+    pub fn find(
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        open: &OpenOptions,
+        conversion: &Conversion,
+    ) -> Option<TwoLogs> {
+        if conversion.request.to != Format::FastLog {
+            return None;
+        }
+        let named = match recognise(fs, path, open) {
+            Ok(Found::Store(found)) => vec![found.store],
+            Ok(_) => return None,
+            Err(error) => error.candidates().to_vec(),
+        };
+        let search = Search { fs, named: &named, conversion };
+        let mut fastlogs = match &conversion.target {
+            Some(target) => vec![target.clone()],
+            None => named.iter().flat_map(|log| neighbours(fs.as_ref(), log)).collect(),
+        };
+        fastlogs.retain(|path| is_fastlog_in_use(fs.as_ref(), path));
+        let mut found = fastlogs.iter().filter_map(|fastlog| search.pair_of(fastlog));
+        let first = found.next()?;
+        found.all(|other| other == first).then_some(first)
+    }
+}
+
+struct Search<'s> {
+    fs: &'s Arc<dyn Fs>,
+    /// The logs that the operator's path may stand for.
+    named: &'s [PathBuf],
+    conversion: &'s Conversion,
+}
+
+impl Search<'_> {
+    fn pair_of(&self, fastlog: &Path) -> Option<TwoLogs> {
+        let fs = self.fs.as_ref();
+        let is_target = self.conversion.target.is_some();
+        let mut files = if is_target { self.named.to_vec() } else { Vec::new() };
+        files.retain(|path| is_redb_file(fs, path));
+        let is_chosen = files.len() == 1;
+        if !is_chosen {
+            files = neighbours(fs, fastlog);
+            files.retain(|path| is_redb_file(fs, path));
+        }
+        // Reading the record takes a pass over the log.
+        if files.is_empty() || Placeholder::near(fs, fastlog, parent_of(fastlog)).is_some() {
+            return None;
+        }
+        // A damaged FastLog is paired by its name, so that its damage is reported.
+        let own = app_files_at(self.fs, fastlog, parent_of(fastlog));
+        if own.as_ref().is_some_and(|own| own.placeholder.is_some() || own.is_beside_original) {
+            return None;
+        }
+        let has_record = own.as_ref().is_some_and(|own| own.record.is_some());
+        let mut recorded = own.and_then(|own| own.old_log);
+        if !is_chosen {
+            recorded = recorded.or_else(|| namesake(fastlog));
+        }
+        if let Some(recorded) = recorded.filter(|path| fs.metadata(path).is_ok()) {
+            files.retain(|path| is_same_place(fs, path, &recorded));
+        } else if has_record && !is_chosen {
+            return None;
+        } else if !is_chosen && self.conversion.other_tables_to.is_none() {
+            // An earlier release has recorded only where the old log ended.
+            let log = FastLogStore::open_watched(self.fs, fastlog, true, &mut unwatched).ok()?;
+            files.retain(|path| matches!(OldState::open(self.fs, path, &log), Ok(Some(_))));
+        } else if !is_chosen {
+            // The operator says that a file has the state machine. A second log may be another shard's.
+            files.retain(|path| !self.is_named(path));
+        }
+        let [old_log] = <[PathBuf; 1]>::try_from(files).ok()?;
+        let is_meant = self.is_named(&old_log) || self.is_named(fastlog);
+        is_meant.then(|| TwoLogs { old_log, fastlog: fastlog.to_owned() })
+    }
+
+    fn is_named(&self, path: &Path) -> bool {
+        self.named.iter().any(|log| is_same_place(self.fs.as_ref(), log, path))
+    }
+}
+
+/// Everything in the directory that has `path`, spelled like `path`.
+fn neighbours(fs: &dyn Fs, path: &Path) -> Vec<PathBuf> {
+    let listed = fs.list(parent_of(path)).unwrap_or_default();
+    listed.iter().filter_map(|other| Some(path.with_file_name(other.file_name()?))).collect()
+}
+
+fn is_redb_file(fs: &dyn Fs, path: &Path) -> bool {
+    kind_of_store(fs, path) == Some(StoreKind::Redb) && Placeholder::at(fs, path).is_none()
+}
+
+/// Whether `path` is a FastLog that neither a conversion nor an import or an export has left behind.
+fn is_fastlog_in_use(fs: &dyn Fs, path: &Path) -> bool {
+    let is_leftover = path
+        .extension()
+        .is_some_and(|ending| ending == "partial" || ending == "failed" || ending == "importing");
+    fs.metadata(&path.join(ANCHOR_FILE)).is_ok() && !is_leftover && export_number(path).is_none()
+}

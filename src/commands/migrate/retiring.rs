@@ -1,0 +1,107 @@
+//! `migrate --in-place` for a node that already has a FastLog beside its redb file.
+
+use std::path::Path;
+
+use crate::commands::migrate::job::Job;
+use crate::in_place::{Conversion, Refusal, Retirement, TwoLogs};
+use crate::model::change::Losses;
+use crate::store::open::app_files::is_same_place;
+use crate::store::{Format, Recognised, unused_name};
+use crate::ui::changing::InPlace;
+use crate::ui::failure::{Context, Failure, Kind, Result};
+use crate::ui::quote::quoted_path;
+use crate::ui::report::migration::Migrated;
+use crate::ui::report::{findings, words};
+use crate::ui::session::{Answer, Session};
+use crate::ui::step::Step;
+use crate::ui::{errors, location};
+use crate::verify;
+use crate::vfs::parent_of;
+
+/// Keeps the FastLog of the locked `node`, and retires its redb file.
+pub(super) fn retire(
+    session: &Session,
+    job: &Job,
+    conversion: &Conversion,
+    logs: &TwoLogs,
+    mut node: InPlace<'_>,
+    answer: &mut Answer<Migrated>,
+) -> Result<()> {
+    let planned = node.at_gate(Losses::NONE, |gate, _, observer| {
+        Ok(Retirement::plan(&gate, logs, conversion, observer))
+    })?;
+    let context = session.context(parent_of(&logs.old_log));
+    let retirement = planned.map_err(|refusal| failure_of(refusal, &context))?;
+    if job.is_strict {
+        refuse_warnings(session, &logs.fastlog, answer)?;
+    }
+    let origin = node.origin.clone();
+    let changed = node.at_gate(Losses::NONE, |gate, lease, observer| {
+        retirement.run(&gate, lease, &origin, observer)
+    })?;
+    drop(retirement);
+    let (verdict, verb) = if job.request.dry_run {
+        (session.out.strong("plan"), "will be")
+    } else {
+        (session.out.good("done"), "was")
+    };
+    answer.text = format!(
+        "{verdict}  {} keeps all its writes, and {} {verb} retired\n",
+        words::path(&logs.fastlog),
+        words::path(&logs.old_log)
+    );
+    node.report(changed, Some(&logs.fastlog), answer);
+    Ok(())
+}
+
+fn failure_of(refusal: Refusal, context: &Context) -> Box<Failure> {
+    let (path, what, may_be_lost) = match refusal {
+        Refusal::NeedsFile { path, what, may_be_lost } => (path, what, may_be_lost),
+        Refusal::Other(error) => return errors::for_store(error, context),
+    };
+    let file = unused_name(context.fs.as_ref(), &path.with_file_name("state.redb"), "");
+    let arguments = context.arguments_without(Some("--other-tables-to"));
+    let again = Context { arguments, ..context.clone() };
+    let split = again.rerun_with(&format!("--other-tables-to {}", quoted_path(&file)));
+    let mut hints = vec![Step::both("to keep that data, in a redb file of its own", split)];
+    if may_be_lost {
+        let accept = context.rerun_with("--allow-loss other-tables");
+        hints.push(Step::both("if the application no longer needs that data", accept));
+    }
+    let kind = if may_be_lost { Kind::Loss } else { Kind::Refused };
+    Failure::new(kind, format!("{}: {what}; nothing was changed", words::path(&path))).hints(hints)
+}
+
+/// The check of `--strict`.
+fn refuse_warnings(session: &Session, fastlog: &Path, answer: &mut Answer<Migrated>) -> Result<()> {
+    let mut request = verify::Request::default();
+    request.open = session.open_options();
+    request.open.alone = true;
+    let report = request.run(&session.fs, &session.clock, fastlog, &mut session.watch());
+    if report.findings.is_sound() {
+        return Ok(());
+    }
+    answer.text = findings::text(&report.findings, session.out);
+    let message = format!("{}: the log has warnings; nothing was changed", words::path(fastlog));
+    let again = session.context(fastlog).without("--strict");
+    Err(Failure::new(Kind::Damaged, message).hints([Step::both("to keep it nevertheless", again)]))
+}
+
+/// The step that puts a FastLog to use which was written to `target`, beside its redb log.
+pub(super) fn step_after_copy(
+    session: &Session,
+    job: &Job,
+    source: &Recognised,
+    target: &Path,
+) -> Option<Step> {
+    let fs = session.fs.as_ref();
+    let leaves_redb = source.format == Format::Redb && job.request.to == Format::FastLog;
+    let is_whole_file = job.request.group.is_none() && fs.list(&source.store).is_err();
+    let is_beside = is_same_place(fs, parent_of(&source.store), parent_of(target));
+    if !leaves_redb || !is_whole_file || !is_beside {
+        return None;
+    }
+    let say = "before the FastLog build starts, retire the redb file, unless that build imports it";
+    let flags = format!(" {} --to fastlog --in-place", quoted_path(target));
+    Some(Step::both(say, location::command("migrate", &source.store, &flags)))
+}
