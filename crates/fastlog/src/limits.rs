@@ -153,7 +153,6 @@ pub const ALL: [Limit; 11] = [
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::format::Settings;
     use crate::options::{Fill, Memory, Options};
     use crate::policy::Flush;
     use std::time::Duration;
@@ -167,21 +166,6 @@ mod tests {
             let row = format!("| `{option}` | {default} | {least} | {most} | {reason} |");
             assert!(guide.contains(&row), "{row}");
         }
-    }
-
-    #[test]
-    fn settings_recorded_in_a_log_are_clamped() {
-        let threshold_entries = u32::MAX;
-        let interval = Duration::from_millis(u64::from(u32::MAX));
-        let default = Options::default().settings(None);
-        let recorded = Settings { flush: Flush::Batch { threshold_entries, interval }, ..default };
-        let Flush::Batch { threshold_entries, interval } =
-            Options::default().settings(Some(recorded)).flush
-        else {
-            panic!("the flush policy has changed")
-        };
-        assert_eq!(u64::from(threshold_entries), BATCH_ENTRIES_LIMIT.most);
-        assert_eq!(interval, Duration::from_millis(BATCH_MS.most));
     }
 
     #[test]

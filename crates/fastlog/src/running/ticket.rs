@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::policy::Ack;
 use crate::running::core::{Core, Wait};
 use crate::running::state::Receipt;
-use crate::running::watchers::Watcher;
+use crate::running::watchers::{Callback, Watcher};
 use crate::support::watermarks::OpNo;
 
 /// A handle to an accepted batch. Each batch is one operation of the log.
@@ -28,6 +28,7 @@ use crate::support::watermarks::OpNo;
 /// to wait for (accepted, written or durable): [`Ticket::wait_for`] blocks, [`Ticket::wait_until`]
 /// blocks until a deadline, [`Ticket::when`] calls a callback, and [`Ticket::reaching`] returns a
 /// future that works with any executor.
+#[must_use = "the batch is not acknowledged until its ticket is awaited; use `let _ =` if it may be lost"]
 pub struct Ticket {
     core: Arc<Core>,
     receipt: Receipt,
@@ -116,15 +117,22 @@ impl Ticket {
     }
 
     /// Calls `callback` once the operation has reached `mark` or has failed. The callback runs
-    /// immediately, or later on a background thread or a waiting thread. It should be short and
-    /// must not panic. It may use the log.
+    /// immediately, or later on a background thread or a waiting thread.
+    ///
+    /// The callbacks of a log run one at a time and never inside one another, so a slow one delays the
+    /// others, and a callback cannot wait for another callback. Those that are ready run in log order.
+    /// A callback may submit, wait, sync and close. A panic ends only that callback.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
+        self.watch(mark, Box::new(callback), false);
+    }
+
+    fn watch(&self, mark: Ack, callback: Callback, only_wakes: bool) {
         // A callback for `Accepted` is called before the batch can fail.
         if mark > Ack::Accepted {
             self.is_settled.store(true, Ordering::Relaxed);
         }
         let failure = Arc::clone(&self.receipt.failure);
-        self.core.watch(Watcher { op: self.op(), mark, failure, callback: Box::new(callback) });
+        self.core.watch(Watcher { op: self.op(), mark, failure, callback, only_wakes });
     }
 
     /// [`Ticket::when`] as a future. It counts as another ticket: if it is dropped without having
@@ -135,7 +143,7 @@ impl Ticket {
         ticket.is_settled.store(mark == Ack::Accepted, Ordering::Relaxed);
         let future = Reaching { shared: Arc::default(), ticket, mark };
         let shared = Arc::clone(&future.shared);
-        self.when(mark, move |result| {
+        let wake = move |result| {
             let waker = {
                 let mut reached = shared.lock().unwrap_or_else(PoisonError::into_inner);
                 reached.result = Some(result);
@@ -144,7 +152,8 @@ impl Ticket {
             if let Some(waker) = waker {
                 waker.wake();
             }
-        });
+        };
+        self.watch(mark, Box::new(wake), true);
         future
     }
 }
@@ -183,6 +192,7 @@ struct Reached {
 
 /// A future that is ready when an operation has reached the requested mark or has failed. Any
 /// executor can poll it.
+#[must_use = "the batch is not acknowledged until this future is ready"]
 pub struct Reaching {
     shared: Arc<Mutex<Reached>>,
     /// Hands the batch's error to the log if the future is dropped without having returned it.
