@@ -13,7 +13,6 @@ use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 use serde_json::Value;
 
 use crate::released::routes::{decompressed, unpack_folder};
-use crate::support::advice::next_commands;
 use crate::support::case::Case;
 use crate::support::etcd::contents;
 use crate::support::lock::ServerLock;
@@ -97,6 +96,12 @@ fn run_application(case: &Case) -> u64 {
     log.close().unwrap();
     append(case, term);
     term
+}
+
+/// The first command that a report recommends.
+fn next_command(report: &Value) -> &str {
+    let mut steps = report["next"].as_array().unwrap().iter();
+    steps.find_map(|step| step["command"].as_str()).unwrap()
 }
 
 /// Runs the `step`, and checks what must hold afterwards on every node.
@@ -294,7 +299,7 @@ fn verify_before_a_start_gives_the_step() {
     for name in ["compacted", "other-name", "shared", "state-only", "born", "votes", "openraft"] {
         let case = node(name);
         let report = case.report(1, "verify --before-start n");
-        let (code, out, err) = run_printed(&case.dir, next_commands(&report)[0]);
+        let (code, out, err) = run_printed(&case.dir, next_command(&report));
         assert_eq!(code, 0, "{name}: {out}{err}");
         case.out("verify --before-start n");
     }
@@ -306,14 +311,14 @@ fn a_conversion_beside_the_redb_file_prints_the_step() {
     let case = node("unused");
     case.remove(FASTLOG);
     let report = case.report(0, "migrate n/raft.redb n/copy --to fastlog");
-    let step = next_commands(&report)[0].strip_prefix("raftlog ").unwrap();
+    let step = next_command(&report).strip_prefix("raftlog ").unwrap();
     upgrade(&case, step, "n/raft.redb", "n/copy");
 }
 
 #[test]
 fn the_logs_of_both_adapters_are_kept() {
     for (name, step, rollback) in [
-        ("openraft", STEP, "migrate n --to redb --in-place"),
+        ("openraft", STEP, "migrate n --to redb --in-place --redb-key purged=last_purged"),
         ("groups", STEP_WITH_STATE, ROLLBACK),
     ] {
         let case = node(name);
@@ -338,7 +343,10 @@ fn the_fastlogs_of_earlier_releases_are_kept() {
             let case = Case::empty();
             let folder = format!("{release}/side_by_side-open-{shape}/node");
             unpack_folder(&nodes, &folder, &case.path("n"));
-            upgrade(&case, STEP, "n/log.redb", fastlog);
+            // Release 0.3.0 has recorded nothing about the source of a FastLog with another name.
+            let needs_paths = release == "0.3.0" && fastlog == "n/log.fastlog";
+            let with_paths = "migrate n/log.redb n/log.fastlog --in-place";
+            upgrade(&case, if needs_paths { with_paths } else { STEP }, "n/log.redb", fastlog);
         }
     }
 }

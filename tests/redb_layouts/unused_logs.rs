@@ -129,7 +129,7 @@ fn a_redb_log_that_was_only_opened_or_copied_has_not_changed() {
     case.out(TRIAL);
     write_old(&case, |transaction| drop(transaction.open_table(LOG).unwrap()));
     case.run(0, "mv d original; cp -r original d");
-    assert_eq!(remedies(&case.report(0, "verify d")), [""; 0]);
+    assert_eq!(remedies(&case.report(0, "verify d")), ["retire-redb-file nothing"]);
 }
 
 fn set_old(case: &Case, key: &str, number: u64) {
@@ -146,13 +146,13 @@ fn purge_old(case: &Case, first: u64) {
 }
 
 #[test]
-fn a_later_term_in_the_redb_log_is_a_divergence() {
+fn a_later_term_in_the_redb_log_is_kept() {
     let case = node();
     case.out(TRIAL);
     run_new(&case, 101..=110, 6);
     set_old(&case, "current_term", 7);
-    assert!(start(&case, None).is_err());
-    assert_diverged(&case);
+    retire_redb_file(&case);
+    case.says("inspect d", 0, &["vote 3 in term 7"]);
 }
 
 #[test]
@@ -165,31 +165,25 @@ fn a_purged_log_whose_entries_were_cleaned_up_has_not_diverged() {
     case.out(TRIAL);
     run_new(&case, 101..=110, 5);
     purge_old(&case, 101);
-    case.out("verify d/raft.redb.fastlog --before-start");
-
-    // A snapshot may also leave the purge mark as it was.
-    set_old(&case, "commit_index", 250);
-    case.run(1, "raftlog verify d/raft.redb.fastlog --before-start");
+    retire_redb_file(&case);
 }
 
 #[test]
-fn two_votes_in_one_term_are_a_divergence() {
+fn entries_that_both_logs_have_are_no_divergence() {
     let case = node();
     case.out(TRIAL);
     run_new(&case, 101..=110, 6);
-    // The entries are the first of those that the FastLog has, so only the vote is at stake.
+    // The entries are the first of those that the FastLog has.
     write_old(&case, |transaction| {
         let mut log = transaction.open_table(LOG).unwrap();
         log.insert(101, row(101, 6, "new").as_slice()).unwrap();
     });
     set_old(&case, "current_term", 6);
-    case.out("verify d --before-start");
-    set_old(&case, "voted_for", 2);
-    assert_diverged(&case);
+    retire_redb_file(&case);
 }
 
 #[test]
-fn two_votes_without_an_entry_are_a_divergence() {
+fn of_two_votes_in_one_term_the_fastlog_keeps_its_own() {
     let case = node();
     case.out(TRIAL);
     let (log, group) = open(&case);
@@ -197,8 +191,8 @@ fn two_votes_without_an_entry_are_a_divergence() {
     drop(log);
     // The row of the candidate stays as it was converted.
     set_old(&case, "current_term", 6);
-    assert!(start(&case, None).is_err());
-    assert_diverged(&case);
+    retire_redb_file(&case);
+    case.says("inspect d", 0, &["vote 2 in term 6"]);
 }
 
 #[test]
@@ -273,6 +267,19 @@ fn a_missing_placeholder_is_a_note() {
     assert_eq!(remedies(&case.report(0, "verify d")), [""; 0]);
 }
 
+/// Checks that the node starts only after the step that `verify` recommends.
+#[track_caller]
+fn retire_redb_file(case: &Case) {
+    assert!(start(case, None).is_err());
+    for path in ["d", "d/raft.redb.fastlog"] {
+        let report = case.report(1, &format!("verify {path} --before-start"));
+        assert_eq!(remedies(&report), ["retire-redb-file nothing"], "{report:#}");
+    }
+    case.out("migrate d --in-place --other-tables-to d/state.redb");
+    case.out("verify d --before-start");
+    drop(start(case, None).unwrap());
+}
+
 #[track_caller]
 fn assert_diverged(case: &Case) {
     for path in ["d", "d/raft.redb.fastlog"] {
@@ -306,13 +313,12 @@ fn two_builds_that_have_both_appended_must_not_start() {
 }
 
 #[test]
-fn an_abandoned_redb_log_does_not_prevent_a_start() {
+fn an_abandoned_redb_log_that_is_longer_can_be_retired() {
     let case = node();
     case.out(TRIAL);
     // A later leader leaves the FastLog shorter than the redb log.
     run_new(&case, 99..=99, 6);
-    case.out("verify d --before-start");
-    assert_eq!(remedies(&case.report(0, "verify d/raft.redb.fastlog")), [""; 0]);
+    retire_redb_file(&case);
 }
 
 /// The application votes for node 2 in term 7 in the keys of its redb log, and appends in that term.

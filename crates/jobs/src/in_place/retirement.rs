@@ -25,7 +25,7 @@ use crate::store::redb::described::LogLayout;
 use crate::store::redb::other_tables::{Progress, Whereabouts};
 use crate::store::target::Target;
 use crate::store::{Format, Store, StoreError, unused_name};
-use crate::vfs::parent_of;
+use crate::vfs::{Fs, parent_of};
 
 /// Why the redb file cannot be retired.
 #[derive(Debug)]
@@ -93,7 +93,8 @@ impl<'r> Retirement<'r> {
             return Err(StoreError::from(damage.clone()).into());
         }
         let durability = conversion.request.durability;
-        if durability.is_some() && durability != fastlog.durability() {
+        if durability.is_some_and(|level| level != fastlog.default_durability().unwrap_or_default())
+        {
             let what = "this FastLog is kept, so it does not get another durability";
             let way_out = "run the command without --durability, and then again with it";
             return Err(refused(&logs.fastlog, what, way_out).into());
@@ -112,6 +113,7 @@ impl<'r> Retirement<'r> {
 
         let state_machine = old.state_machine(&files)?;
         let moved_to = new_file(gate, conversion, old_log, &old, &state_machine)?;
+        check_space(fs, logs, &fastlog, moved_to)?;
         let other_tables = match (&state_machine, moved_to) {
             (StateMachineIn::SplitFile(_), _) | (StateMachineIn::Neither, None) => None,
             (_, Some(_)) => Some(Whereabouts::SplitOff),
@@ -250,6 +252,29 @@ fn new_file<'c>(
     Ok(None)
 }
 
+/// Refuses a disk without room for the new files, so that a dry run shows it too. They are all written
+/// beside the logs first.
+fn check_space(
+    fs: &dyn Fs,
+    logs: &TwoLogs,
+    fastlog: &dyn Store,
+    moved_to: Option<&Path>,
+) -> Result<(), StoreError> {
+    let mut needed_bytes: u64 = fastlog.files().iter().map(|file| file.size_bytes).sum();
+    if moved_to.is_some() {
+        let old_bytes = fs.metadata(&logs.old_log).map_or(0, |found| found.size_bytes);
+        needed_bytes = needed_bytes.saturating_add(old_bytes);
+    }
+    match fs.free_bytes(&logs.fastlog) {
+        Ok(Some(free_bytes)) if free_bytes < needed_bytes => {
+            let what = format!("{needed_bytes} bytes are needed, but only {free_bytes} are free");
+            let error = io::Error::new(io::ErrorKind::StorageFull, what);
+            Err(IoError::new("copy", &logs.fastlog, error).into())
+        }
+        _ => Ok(()),
+    }
+}
+
 /// What the operator must know if the new `file` gets the vote.
 fn about_votes(old: &OldFile<'_>, file: &Path) -> Option<String> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
@@ -303,9 +328,7 @@ fn two_histories(logs: &TwoLogs, fastlog: &dyn Store) -> StoreError {
              and run this command again"
         )
     } else {
-        format!(
-            "no application has run on {path}: move it out of the directory, and run this command again"
-        )
+        format!("move the unused {path} out of the directory, and run this command again")
     };
     refused(&logs.old_log, &what, &way_out)
 }

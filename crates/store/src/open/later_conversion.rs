@@ -16,10 +16,11 @@ use crate::open::app_files::{
     has_own_writes, has_run, is_same_place, is_source_of, states_of, usual_fastlog,
     was_never_converted,
 };
+use crate::open::procedures::retire_redb_file;
 use crate::open::{Found, Input, OpenStore, Opener, recognise};
 use crate::servers::original_of;
 use crate::target::placeholder::Placeholder;
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Finding, Rule, Severity};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
@@ -122,10 +123,14 @@ pub(super) fn note_later_conversion(
 }
 
 /// What is wrong at the path of the log that the FastLog `opened` has replaced. `None` for other formats.
+///
+/// A redb file that only waits to be retired is a note unless the check is `before_start`, because a node of
+/// an earlier release runs beside it without harm.
 pub fn check_old_log(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     opened: &OpenStore,
+    before_start: bool,
 ) -> Option<OldLogFinding> {
     let files = Input::from(opened).app_files(fs.as_ref())?;
     let old_log = files.old_log.as_deref()?;
@@ -145,8 +150,8 @@ pub fn check_old_log(
     let is_beside = is_same_place(fs.as_ref(), parent_of(old_log), parent_of(&files.fastlog));
     let mut unused = None;
     if is_beside && !had_placeholder(&files) {
-        match check_old_file(fs, &files, old_log, fastlog) {
-            Some(found) if found.prevents_start => return Some(found),
+        match check_old_file(fs, &files, old_log, fastlog, before_start) {
+            Some(found) if has_run(fastlog) => return Some(found),
             note => unused = note,
         }
     }
@@ -180,6 +185,7 @@ fn check_old_file(
     files: &AppFiles,
     old_log: &Path,
     fastlog: &dyn Store,
+    before_start: bool,
 ) -> Option<OldLogFinding> {
     let old = OldFile::open(fs, old_log, fastlog, None).ok()?;
     if let Some(log) = old.log() {
@@ -197,34 +203,24 @@ fn check_old_file(
             return None;
         }
     }
-    let mut command = vec![
-        Word::shell("raftlog migrate "),
-        Word::Node(old_log.to_owned()),
-        Word::shell(" --to fastlog --in-place"),
-    ];
-    if old.has_newer_vote() || old.state_machine(files).ok()? == StateMachineIn::OldFile {
-        command.push(Word::shell(" --other-tables-to "));
-        command.push(Word::Unused(old_log.with_file_name("state.redb"), ""));
-    }
-    let procedure = Procedure::new("retire-redb-file", Loss::Nothing);
+    let needs_file =
+        old.has_newer_vote() || old.state_machine(files).ok()? == StateMachineIn::OldFile;
+    let remedy = retire_redb_file(old_log, needs_file);
     if !has_run(fastlog) {
-        let found = "no application has run on this FastLog. Only a build that imports the redb log starts \
-            beside that file";
-        let procedure =
-            procedure.step("for any other FastLog build, retire the redb file", command);
+        let found = "this FastLog is unused. Unless the application imports the redb log, it starts \
+            only after a conversion in place has retired that file";
         let finding = Finding::note(Rule::STRAY_FILES, found).at(place_of(&files.fastlog));
-        return Some(OldLogFinding::note(
-            finding.as_severity(Severity::Info).with_remedy(Remedy::from(procedure)),
-        ));
+        return Some(OldLogFinding::note(finding.as_severity(Severity::Info).with_remedy(remedy)));
     }
     let found = format!(
-        "the application has run on {}, and does not start there until a placeholder has replaced this file",
+        "the application has run on {}, and does not start on that log until a placeholder has \
+         replaced this file",
         files.fastlog.display()
     );
-    let procedure = procedure.step("keep the FastLog, and retire the redb file", command);
     let finding = Finding::note(Rule::HARMFUL_START, found).at(place_of(old_log));
-    let finding = finding.as_severity(Severity::Warning).with_remedy(Remedy::from(procedure));
-    Some(OldLogFinding { finding, prevents_start: true })
+    let severity = if before_start { Severity::Warning } else { Severity::Info };
+    let finding = finding.as_severity(severity).with_remedy(remedy);
+    Some(OldLogFinding { finding, prevents_start: before_start })
 }
 
 /// The FastLog whose conversion has split `file` off the redb log `opened`, if the application has gone on

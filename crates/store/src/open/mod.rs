@@ -16,6 +16,7 @@ pub mod live;
 mod missing_fastlog;
 
 mod newer_log;
+mod procedures;
 
 use std::collections::BTreeSet;
 use std::fmt;

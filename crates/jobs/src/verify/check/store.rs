@@ -44,7 +44,7 @@ impl Check<'_> {
 
         let mut divergence = opened.description.divergence.clone();
         if location.is_real_disk() && !request.open.alone {
-            if let Some(found) = check_old_log(self.fs, self.clock, &opened) {
+            if let Some(found) = check_old_log(self.fs, self.clock, &opened, request.before_start) {
                 if found.prevents_start {
                     divergence = Some(found.finding.clone());
                 }

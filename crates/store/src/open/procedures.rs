@@ -1,0 +1,21 @@
+//! The steps for a log that has another log beside it.
+
+use std::path::Path;
+
+use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+
+/// Replaces the redb file at `old_log` with the placeholder of the FastLog beside it. `needs_file` says that
+/// the state machine or the vote must get a file of its own.
+pub(super) fn retire_redb_file(old_log: &Path, needs_file: bool) -> Remedy {
+    let mut command = vec![
+        Word::shell("raftlog migrate "),
+        Word::Node(old_log.to_owned()),
+        Word::shell(" --to fastlog --in-place"),
+    ];
+    if needs_file {
+        command.push(Word::shell(" --other-tables-to "));
+        command.push(Word::Unused(old_log.with_file_name("state.redb"), ""));
+    }
+    let procedure = Procedure::new("retire-redb-file", Loss::Nothing);
+    procedure.step("keep the FastLog, and retire the redb file", command).into()
+}
