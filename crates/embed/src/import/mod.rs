@@ -30,9 +30,8 @@ use std::path::Path;
 use crate::Error;
 use crate::builder::Settings;
 use crate::import::files::{Files, IMPORTED, OldLog};
-use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::io::shell::{quoted_path, with_suffix};
 use raftlog_store_core::io::strict_reads::with_strict_reads;
-use raftlog_vfs::parent_of;
 
 pub use digest::RowDigest;
 pub use export::Export;
@@ -111,12 +110,13 @@ pub(crate) fn ensure_placeholder(settings: &Settings, old: &Path) -> Result<(), 
     }
 }
 
-/// The step that replaces the redb log at `old` with a placeholder, and keeps the FastLog beside it.
-pub(crate) fn upgrade_step(old: &Path) -> String {
+/// The step that replaces the redb log at `old` with a placeholder, and keeps the FastLog `new`.
+pub(crate) fn upgrade_step(old: &Path, new: &Path) -> String {
     format!(
-        "run `raftlog migrate {} --to fastlog --in-place`, with `--other-tables-to FILE` if the state \
+        "run `raftlog migrate {} {} --to fastlog --in-place`, with `--other-tables-to FILE` if the state \
          machine is in the old log's file",
-        parent_of(old).display()
+        quoted_path(old),
+        quoted_path(new)
     )
 }
 
@@ -128,7 +128,7 @@ fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
          before you move either of them away. If raftlog cannot read one, compare the term and the \
          last entry of each. If the node has run on the FastLog beside a redb log, {}",
         new.display(),
-        upgrade_step(old)
+        upgrade_step(old, new)
     );
     Error::Import { path: old.to_owned(), what }
 }

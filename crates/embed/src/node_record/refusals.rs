@@ -58,7 +58,7 @@ fn refuse_usable_old_log(settings: &Settings, files: &AppFiles) -> Result<(), Er
          twice. To retire the old log and keep this FastLog, {}. For a trial, move this FastLog to \
          another directory",
         old_log.display(),
-        upgrade_step(old_log)
+        upgrade_step(old_log, &settings.path)
     );
     Err(Error::refused(&settings.path, what))
 }

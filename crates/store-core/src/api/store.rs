@@ -230,10 +230,10 @@ pub trait Store: LogSource + RecordScan {
     fn unsplit(&self) -> Option<&dyn Store> {
         None
     }
-    /// What shows later whether the file of this log, which ends at `last_index`, has changed.
+    /// How many groups the application has removed. Only a FastLog records that.
     #[doc(hidden)]
-    fn stamp(&self, _last_index: LogIndex) -> Option<raftlog_fastlog::OldLogStamp> {
-        None
+    fn removed_groups(&self) -> u64 {
+        0
     }
     /// The HardState of a group in FastLog, without what the application's stable keys add to it.
     #[doc(hidden)]

@@ -1,10 +1,10 @@
 //! The store of an application's state machine, and whether it fits the FastLog.
 
 use std::cmp::Ordering;
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use crate::api::{Level, RedbSchema, Store, StoreError};
+use crate::app_files::check_redb_pages;
 use crate::codec::ValueCodec;
 use crate::formats::embedded::{GroupLayout, StoreKind, last_index};
 use crate::formats::redb::holds_log;
@@ -84,9 +84,7 @@ pub fn kind_of_store(fs: &dyn Fs, path: &Path) -> Option<StoreKind> {
 
 /// Whether `path` is anything but an intact redb file.
 pub fn is_damaged_redb(fs: &dyn Fs, path: &Path) -> bool {
-    RedbFile::open(fs, path)
-        .and_then(|file| file.check(&mut |_| ControlFlow::Continue(())))
-        .is_err()
+    check_redb_pages(fs, path).is_err()
 }
 
 impl StateStore {

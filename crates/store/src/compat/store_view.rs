@@ -109,8 +109,8 @@ impl Store for StoreView {
         self.store.unsplit()
     }
 
-    fn stamp(&self, last_index: raftlog_model::LogIndex) -> Option<raftlog_fastlog::OldLogStamp> {
-        self.store.stamp(last_index)
+    fn removed_groups(&self) -> u64 {
+        self.store.removed_groups()
     }
 
     fn own_hard_state(&self, group: &GroupId) -> Option<raftlog_model::HardState> {

@@ -94,8 +94,9 @@ impl Storage for Store {
 }
 
 fn builder(dir: &Path) -> Builder<LogStore> {
-    let mut builder =
-        LogStore::builder(dir.join("db.redb.fastlog")).other_tables_to(dir.join(STATE_FILE));
+    let mut builder = LogStore::builder(dir.join("db.redb.fastlog"))
+        .other_tables_to(dir.join(STATE_FILE))
+        .allow_missing_snapshot();
     if settings().import != Import::FromRedb {
         return builder;
     }

@@ -115,6 +115,9 @@ pub fn open(names: &[String]) -> Result<Option<Stores>> {
             }
         }
     }
+    if setting("snap", "stored") == "made" {
+        builder = builder.allow_missing_snapshot();
+    }
     let of_groups = |groups: raftlog_raft_rs::Groups<LogStore>| -> Result<Vec<Store>> {
         let known = groups.names();
         let open_or_create = |name: &String| {

@@ -44,8 +44,8 @@ impl Check<'_> {
 
         let mut divergence = opened.description.divergence.clone();
         if location.is_real_disk() && !request.open.alone {
-            if let Some(found) = check_old_log(self.fs, self.clock, &opened) {
-                if found.is_divergence {
+            if let Some(found) = check_old_log(self.fs, self.clock, &opened, request.before_start) {
+                if found.prevents_start {
                     divergence = Some(found.finding.clone());
                 }
                 outcome.add([found.finding].into_iter().collect());

@@ -242,6 +242,10 @@ impl Store for FastLogStore {
         self.view.anchor().map(|anchor| anchor.settings.level)
     }
 
+    fn removed_groups(&self) -> u64 {
+        self.view.removed_groups()
+    }
+
     fn default_durability(&self) -> Option<Durability> {
         self.view.anchor()?.default_level
     }
