@@ -298,6 +298,7 @@ fn revert_restores_both_logs_and_discard_accepts_the_result() {
 fn verify_before_a_start_gives_the_step() {
     for name in ["compacted", "other-name", "shared", "state-only", "born", "votes", "openraft"] {
         let case = node(name);
+        case.says("verify n", 0, &["--to fastlog --in-place"]);
         let report = case.report(1, "verify --before-start n");
         let (code, out, err) = run_printed(&case.dir, next_command(&report));
         assert_eq!(code, 0, "{name}: {out}{err}");

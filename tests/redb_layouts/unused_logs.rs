@@ -129,7 +129,8 @@ fn a_redb_log_that_was_only_opened_or_copied_has_not_changed() {
     case.out(TRIAL);
     write_old(&case, |transaction| drop(transaction.open_table(LOG).unwrap()));
     case.run(0, "mv d original; cp -r original d");
-    assert_eq!(remedies(&case.report(0, "verify d")), ["retire-redb-file nothing"]);
+    assert_eq!(remedies(&case.report(0, "verify d")), [""; 0]);
+    assert_eq!(remedies(&case.report(0, "verify d --before-start")), ["retire-redb-file nothing"]);
 }
 
 fn set_old(case: &Case, key: &str, number: u64) {

@@ -11,7 +11,7 @@ use crate::event::Observer;
 use crate::node::other_logs::{
     LogBelow, has_server, is_choice_a_guess, is_in_node, log_at, passed_over, warn_only_of,
 };
-use crate::store::open::kept_beside;
+use crate::store::open::{RETIRE_REDB_FILE, kept_beside};
 use crate::store::target::placeholder::Placeholder;
 use crate::store::{Recognised, servers};
 use crate::verify::Report;
@@ -71,6 +71,12 @@ impl Request {
                 break;
             }
         }
+        // An application may have left such a file in any state, and the remedies of a log would do harm.
+        let retired = Vec::from_iter(results.iter().filter_map(file_to_retire));
+        results.retain(|result| {
+            let log = result.assessment.report.description();
+            log.is_none_or(|log| !retired.contains(&log.store))
+        });
         results
     }
 
@@ -108,6 +114,15 @@ impl Request {
         }
         Selection { keeps_whole: true, logs }
     }
+}
+
+/// The redb file that keeps the application from starting on the FastLog of this `result`.
+fn file_to_retire(result: &Assessed) -> Option<PathBuf> {
+    let cause = &result.assessment.report.start.as_ref()?.cause.as_ref()?.finding;
+    if cause.remedy()?.name() != RETIRE_REDB_FILE {
+        return None;
+    }
+    cause.file().map(Path::to_owned)
 }
 
 fn paths_of(logs: &[LogBelow]) -> Vec<PathBuf> {

@@ -20,7 +20,7 @@ use crate::open::procedures::retire_redb_file;
 use crate::open::{Found, Input, OpenStore, Opener, recognise};
 use crate::servers::original_of;
 use crate::target::placeholder::Placeholder;
-use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::remedy::{Advice, Loss, Procedure, Remedy};
 use raftlog_model::{Finding, Rule, Severity};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
@@ -205,22 +205,27 @@ fn check_old_file(
     }
     let needs_file =
         old.has_newer_vote() || old.state_machine(files).ok()? == StateMachineIn::OldFile;
-    let remedy = retire_redb_file(old_log, needs_file);
-    if !has_run(fastlog) {
+    let has_run = has_run(fastlog);
+    let mut finding = if has_run {
+        let found = format!(
+            "the application has run on {}, and does not start on that log until a placeholder has \
+             replaced this file",
+            files.fastlog.display()
+        );
+        Finding::note(Rule::HARMFUL_START, found).at(place_of(old_log))
+    } else {
         let found = "this FastLog is unused. Unless the application imports the redb log, it starts \
-            only after a conversion in place has retired that file";
-        let finding = Finding::note(Rule::STRAY_FILES, found).at(place_of(&files.fastlog));
-        return Some(OldLogFinding::note(finding.as_severity(Severity::Info).with_remedy(remedy)));
+            on this FastLog only after the redb file is retired";
+        Finding::note(Rule::STRAY_FILES, found).at(place_of(&files.fastlog))
+    };
+    // An unused copy may be a trial, so its step matters only before a start.
+    if has_run || before_start {
+        let remedy = retire_redb_file(old_log, needs_file);
+        finding.advice = Some(Advice::specific(remedy, parent_of(old_log).into()));
     }
-    let found = format!(
-        "the application has run on {}, and does not start on that log until a placeholder has \
-         replaced this file",
-        files.fastlog.display()
-    );
-    let finding = Finding::note(Rule::HARMFUL_START, found).at(place_of(old_log));
-    let severity = if before_start { Severity::Warning } else { Severity::Info };
-    let finding = finding.as_severity(severity).with_remedy(remedy);
-    Some(OldLogFinding { finding, prevents_start: before_start })
+    let prevents_start = has_run && before_start;
+    let severity = if prevents_start { Severity::Warning } else { Severity::Info };
+    Some(OldLogFinding { finding: finding.as_severity(severity), prevents_start })
 }
 
 /// The FastLog whose conversion has split `file` off the redb log `opened`, if the application has gone on

@@ -54,6 +54,8 @@ pub use kept_logs::{kept_beside, kept_log};
 pub use later_conversion::{OldLogFinding, check_old_log, outdated_conversion};
 #[doc(hidden)]
 pub use missing_fastlog::check_missing_fastlog;
+#[doc(hidden)]
+pub use procedures::RETIRE_REDB_FILE;
 
 #[doc(hidden)]
 pub use {

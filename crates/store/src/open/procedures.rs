@@ -4,6 +4,9 @@ use std::path::Path;
 
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 
+/// The name of the remedy for a redb file that no placeholder has replaced yet.
+pub const RETIRE_REDB_FILE: &str = "retire-redb-file";
+
 /// Replaces the redb file at `old_log` with the placeholder of the FastLog beside it. `needs_file` says that
 /// the state machine or the vote must get a file of its own.
 pub(super) fn retire_redb_file(old_log: &Path, needs_file: bool) -> Remedy {
@@ -16,6 +19,6 @@ pub(super) fn retire_redb_file(old_log: &Path, needs_file: bool) -> Remedy {
         command.push(Word::shell(" --other-tables-to "));
         command.push(Word::Unused(old_log.with_file_name("state.redb"), ""));
     }
-    let procedure = Procedure::new("retire-redb-file", Loss::Nothing);
+    let procedure = Procedure::new(RETIRE_REDB_FILE, Loss::Nothing);
     procedure.step("keep the FastLog, and retire the redb file", command).into()
 }
