@@ -175,7 +175,7 @@ fn a_close_waits_for_the_callbacks_that_another_thread_runs() {
         submit(&log, group, 1).when(Ack::Durable, move |_| {
             has_begun.send(()).expect("received");
             while callback_log.sync().is_ok() {}
-            std::thread::sleep(Duration::from_millis(20));
+            OsClock.sleep(Duration::from_millis(20));
         });
         log.when(OpNo(u64::MAX), Ack::Durable, move |result| sender.send(result).expect("sent"));
         std::thread::scope(|scope| {

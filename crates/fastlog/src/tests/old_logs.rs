@@ -1,4 +1,5 @@
 //! No log is created or runs beside a usable old log.
+#![expect(clippy::disallowed_methods, reason = "the tests arrange the files of a real directory")]
 
 use std::fs;
 use std::path::PathBuf;
