@@ -208,7 +208,7 @@ fn the_libraries_name_no_command_and_do_not_need_clap() {
             |path: &str| path.starts_with("runbook/") || path.ends_with("procedures.rs");
         for (path, text) in code(&dir).iter().filter(|(path, _)| !has_steps(path)) {
             // A library that refuses to start names the upgrade step.
-            let text = if dir == "crates/fastlog/src" {
+            let text = if ["crates/fastlog/src", "crates/embed/src"].contains(&dir.as_str()) {
                 text.replace("`raftlog migrate ", "")
             } else {
                 text.clone()
