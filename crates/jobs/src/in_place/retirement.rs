@@ -298,7 +298,7 @@ fn write_split(
     let sealed = split.write(target, progress)?;
     if let Some(difference) = split.difference(&sealed, progress)? {
         let error = io::Error::other(format!("it differs from its source: {difference}"));
-        return Err(IoError::new("write", &sealed.partial(), error).into());
+        return Err(IoError::new("write", sealed.partial(), error).into());
     }
     sealed.publish().map(drop)
 }
