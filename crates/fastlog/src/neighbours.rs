@@ -1,15 +1,14 @@
 //! Refuses to create a log if the node's real log may be somewhere else. A wrong path or a disk that is
 //! not mounted would otherwise give the node an empty log, with which it could vote twice in one term.
 
-use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::error::{Error, Refusal};
-use crate::paths::{is_same_place, with_suffix};
+use crate::paths::is_same_place;
 use crate::placeholder::{self, Contents};
 use raftlog_model::IoError;
-use raftlog_vfs::os::OsFs;
+use raftlog_vfs::os::{OsFs, OwnLocks};
 use raftlog_vfs::{Vfs, parent_of};
 
 /// Follows the name of a store that an import has retired, and may be followed by a number.
@@ -31,14 +30,16 @@ impl Neighbours {
         let mut dirs = vec![parent_of(new)];
         dirs.extend(self.old_log.as_deref().map(parent_of));
         dirs.dedup();
+        // Reading such a file would release its lock. redb takes no POSIX locks.
+        let own_locks = OwnLocks::find();
         for dir in dirs {
             let paths = match vfs.list(dir) {
-                Ok(paths) => BTreeSet::from_iter(paths),
+                Ok(paths) => paths,
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 Err(error) => return Err(IoError::new("list", dir, error).into()),
             };
             for path in &paths {
-                if !is_of_open_sqlite(path, &paths) {
+                if !own_locks.covers(path) {
                     self.check_file(vfs, path, new)?;
                 }
             }
@@ -82,10 +83,4 @@ fn is_retired(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let without_number = name.trim_end_matches(|last: char| last.is_ascii_digit() || last == '.');
     without_number.ends_with(IMPORTED_SUFFIX)
-}
-
-/// Whether `path` is a SQLite database with a write-ahead log, or the index of that log. Such a file is
-/// not opened, because closing it would release the locks that this process holds on it.
-fn is_of_open_sqlite(path: &Path, all: &BTreeSet<PathBuf>) -> bool {
-    all.contains(&with_suffix(path, "-wal")) || path.to_string_lossy().ends_with("-shm")
 }

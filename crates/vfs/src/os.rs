@@ -16,6 +16,7 @@ mod linux_locks;
 mod lock;
 mod machine;
 mod open_files;
+mod own_locks;
 mod pause;
 mod pipe;
 #[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
@@ -53,6 +54,8 @@ pub use machine::{
 };
 #[doc(hidden)]
 pub use open_files::{DeletedDescriptor, deleted_descriptors};
+#[doc(hidden)]
+pub use own_locks::OwnLocks;
 #[doc(hidden)]
 pub use pause::Pause;
 #[doc(hidden)]

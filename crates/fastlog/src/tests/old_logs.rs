@@ -167,14 +167,24 @@ fn retired_stores_other_files_and_conversions_need_no_declaration() {
     BulkWriter::create(Arc::new(OsFs), &node.path(NEW), &options(), Duration::ZERO).expect("begun");
 }
 
-/// Reading such a file would release the locks of the application's own database.
 #[test]
-fn the_files_of_an_open_sqlite_database_are_not_read() {
+#[cfg(target_os = "linux")]
+fn a_new_log_leaves_the_application_the_locks_of_its_own_database() {
     let node = Node::new();
-    node.write_redb("state.db");
-    node.write_redb("state.db-shm");
-    fs::write(node.path("state.db-wal"), "").expect("written");
-    node.open("log").expect("created");
+    let database = fs::File::create(node.path("lock.mdb")).expect("created");
+    database.set_len(8192).expect("resized");
+    rustix::fs::fcntl_lock(&database, rustix::fs::FlockOperation::LockExclusive).expect("locked");
+    node.start(NEW, OLD).expect("starts");
+    assert!(raftlog_vfs::os::OwnLocks::find().covers(&node.path("lock.mdb")));
+}
+
+#[test]
+fn a_redb_file_that_the_application_has_already_opened_is_found() {
+    let node = Node::new();
+    node.write_redb("state.redb");
+    let database = fs::File::open(node.path("state.redb")).expect("opened");
+    database.lock().expect("locked");
+    assert!(matches!(node.open("log"), Err(Error::Refused(Refusal::OtherLog { .. }))));
 }
 
 #[test]
