@@ -10,7 +10,7 @@ mod write;
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use protobuf::Message;
 use raft::eraftpb::{Entry, HardState, Snapshot};
@@ -36,6 +36,8 @@ type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
 pub struct LogStore {
     group: Group,
     make_snapshot: Option<Arc<MakeSnapshot>>,
+    /// The commit index that `set_hardstate` has replaced, until the next `append`.
+    replaced_commit: Arc<Mutex<Option<LogIndex>>>,
 }
 
 impl LogStore {
@@ -108,7 +110,7 @@ impl fmt::Debug for LogStore {
 
 impl From<Group> for LogStore {
     fn from(group: Group) -> LogStore {
-        LogStore { group, make_snapshot: None }
+        LogStore { group, make_snapshot: None, replaced_commit: Arc::default() }
     }
 }
 

@@ -2,6 +2,8 @@
 //! A loop that awaits its `Ready`s elsewhere also calls `set_commit` and the compactions, so their blocking
 //! forms wait only for their own batch.
 
+use std::sync::{MutexGuard, PoisonError};
+
 use protobuf::Message;
 use raft::Ready;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
@@ -127,7 +129,23 @@ impl LogStore {
     /// # Errors
     /// As [`LogStore::submit`].
     pub fn submit_append(&self, entries: &[Entry]) -> Result<Persisting, Error> {
-        self.submit_part(entries, None)
+        let replaced_commit = self.replaced_commit().take();
+        let Some(replaced_commit) = replaced_commit else { return self.submit_part(entries, None) };
+        let hard = self.hard_state()?;
+        let last_index = self.group.bounds().map(|bounds| bounds.last().0);
+        let replaces_entries = entries.first().map(|first| first.index) <= last_index;
+        if !replaces_entries || !may_share_ready(entries, &hard, replaced_commit) {
+            return self.submit_part(entries, None);
+        }
+        // The commit index is meant for the new entries, so it must not protect those that they replace.
+        let mut lowering = Batch::new();
+        self.group.set_commit(&mut lowering, Some(replaced_commit))?;
+        let _completes_before_the_entries = self.group.submit_held(lowering, Ack::Written)?;
+        self.submit_part(entries, Some(&hard))
+    }
+
+    fn replaced_commit(&self) -> MutexGuard<'_, Option<LogIndex>> {
+        self.replaced_commit.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the HardState. Waits for a sync if the term or the vote is new.
@@ -143,6 +161,7 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
+        *self.replaced_commit() = Some(self.group.state().hard.commit.unwrap_or_default());
         self.submit_part(&[], Some(hard))
     }
 
@@ -393,4 +412,13 @@ impl LogStore {
         };
         self.group.set_record(batch, Record::Snapshot, &bytes)
     }
+}
+
+/// Whether `entries` can be those of the `Ready` that has raised the commit index from `replaced_commit` to
+/// that of `hard`, and has committed some of them. A loop may store the HardState of a `Ready` first.
+fn may_share_ready(entries: &[Entry], hard: &HardState, replaced_commit: LogIndex) -> bool {
+    let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return false };
+    replaced_commit.0 < first.index
+        && (first.index..=last.index).contains(&hard.commit)
+        && last.term <= hard.term
 }
