@@ -7,8 +7,9 @@ use std::sync::LazyLock;
 
 use raftlog::fastlog::format::GroupNo;
 use raftlog::fastlog::{Batch, FastLog, Options};
-use raftlog::model::{Entry, LogIndex, Term};
+use raftlog::model::{Candidate, Entry, LogIndex, Term};
 use raftlog::store::redb::placeholder;
+use raftlog_openraft::{Codec, Postcard};
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 use serde_json::Value;
 
@@ -225,6 +226,25 @@ fn a_newer_vote_in_redb_goes_into_the_fastlog_and_stays_in_the_moved_file() {
         case.out("verify n");
         case.out(ROLLBACK);
         assert_eq!(vote_in(&case, "n/raft.redb"), (Some(11), Some(2)), "{name}");
+    }
+}
+
+#[test]
+fn of_two_votes_of_openraft_in_one_term_the_one_for_the_higher_node_is_kept() {
+    let hard_state = |case: &Case| {
+        let log = FastLog::on_disk(case.path("n/log.redb.fastlog"), &Options::default()).unwrap();
+        log.state(log.groups()[0].1).unwrap().hard
+    };
+    for (node_in_redb, is_newer) in [(0, false), (100, true)] {
+        let case = node("openraft");
+        let mut expected = hard_state(&case);
+        let vote = openraft::Vote::new(expected.term.unwrap().0, node_in_redb);
+        put(&case, "n/log.redb", "meta", "vote", &Postcard::encode(&vote).unwrap());
+        case.out(if is_newer { STEP_WITH_STATE } else { STEP });
+        if is_newer {
+            expected.vote.as_mut().unwrap().candidate = Some(Candidate::Id(node_in_redb));
+        }
+        assert_eq!(hard_state(&case).vote, expected.vote);
     }
 }
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::api::{Format, Store, StoreError};
-use crate::formats::embedded::{current_candidate, entry_at, is_new_group, last_index};
+use crate::formats::embedded::{
+    Marks, RustLibrary, current_candidate, entry_at, is_new_group, last_index, vote_order,
+};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{LAYOUT_KEY, is_vote_key};
@@ -219,7 +221,8 @@ fn has_later_entry(old: Side<'_>, copy: Side<'_>) -> bool {
 }
 
 /// Whether a group with this `state` is in a later term than `other`, or has voted in the same term while
-/// `other` has not. Unlike in [`has_later_vote`], a term that `other` lacks counts as an earlier one.
+/// `other` has not. openraft may also vote again in a term, for a higher node. Unlike in [`has_later_vote`],
+/// a term that `other` lacks counts as an earlier one.
 pub(super) fn has_newer_vote(state: &LogState, other: &LogState) -> bool {
     // An adapter leaves out a vote that only the application can read.
     let is_opaque = RedbNote::read(&other.note).opaque == Some(true);
@@ -227,7 +230,11 @@ pub(super) fn has_newer_vote(state: &LogState, other: &LogState) -> bool {
     let adds_vote = lacks_vote && current_candidate(&state.hard).is_some();
     let term = state.hard.term.unwrap_or_default();
     let other_term = other.hard.term.unwrap_or_default();
-    term > other_term || (term == other_term && adds_vote)
+    let library = Marks::of(state).and_then(|marks| marks.library());
+    let is_for_higher_node = library == Some(RustLibrary::Openraft)
+        && !is_opaque
+        && vote_order(&state.hard) > vote_order(&other.hard);
+    term > other_term || (term == other_term && (adds_vote || is_for_higher_node))
 }
 
 /// Gives a group in FastLog the term and the vote that it has in the `old` redb file, if those are newer.

@@ -54,8 +54,8 @@ pub use places::RedbPlace;
 pub use purge_record::{MarkExample, read_purge_record};
 #[doc(hidden)]
 pub use raft_rs::USE_IMPORT_FROM;
-pub(crate) use records::current_candidate;
 pub use records::fold_records;
+pub(crate) use records::{current_candidate, vote_order};
 #[doc(hidden)]
 pub use records::{record_departure, state_after_truncation};
 #[doc(hidden)]

@@ -57,7 +57,7 @@ pub(crate) fn current_candidate(hard: &HardState) -> Option<&Candidate> {
 }
 
 /// A key that orders votes as openraft does: by term, and then by node.
-fn vote_order(hard: &HardState) -> (Option<Term>, Option<(u64, &[u8])>) {
+pub(crate) fn vote_order(hard: &HardState) -> (Option<Term>, Option<(u64, &[u8])>) {
     let node = current_candidate(hard).map(|node| match node {
         Candidate::Id(id) => (*id, &[][..]),
         Candidate::Bytes(name) => (0, &**name),
