@@ -1,7 +1,6 @@
 """Fixed sequences, each of which went wrong in 0.5.0."""
 
 from collections.abc import Callable
-from copy import deepcopy
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -49,7 +48,7 @@ def restored_from_before_the_split(shell: Shell, route: Route) -> Node:
     earlier = replace(node)
     switch(node, route)
     node.work()
-    must(shell, "restore", "before.tar", node.directory, "--in-place", "--allow-loss", "entries")
+    must(shell, "restore", "before.tar", node.directory, "--in-place", "--allow-loss", "entries,vote")
     return earlier
 
 
@@ -132,6 +131,7 @@ def rollback_without_a_placeholder(born_on_fastlog: bool, shell: Shell) -> None:
         source = node.directory
     else:
         node = converted(shell, replace(shape, place="other-name"), routes.side_by_side, purge=False)
+        node.log.unlink()
         source = node.fastlog
     if shell.raftlog("migrate", source, "--to", "redb", "--in-place").succeeded:
         node.on_fastlog = False
@@ -172,11 +172,11 @@ def import_after_a_split(shell: Shell) -> None:
 def adapter_refuses_a_diverged_fastlog(shell: Shell) -> None:
     node = Node(shell, Shape(mode="open"))
     node.work()
-    on_redb = deepcopy(node.acknowledged)
-    switch(node, routes.side_by_side)
-    node.work()
-    replace(node, on_fastlog=False, acknowledged=on_redb).work(2)
-    require("entries that it lacks" in shell.run(*node.command()).text, SILENT_LOSS, "the adapter starts")
+    routes.side_by_side(node)
+    node.work(2)
+    require(not shell.run(*node.command("open")).succeeded, SILENT_LOSS, "the adapter starts")
+    require(not routes.in_place(node).succeeded, SILENT_LOSS, "an outdated FastLog replaces the redb log")
+    node.judge()
 
 
 def adapter_refuses_the_state_of_the_original(shell: Shell) -> None:

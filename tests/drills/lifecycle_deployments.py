@@ -164,10 +164,10 @@ def export_of_a_copy(shell: Shell) -> None:
     node = converted(shell, Shape(machine="memory"), routes.adapter)
     copy = replace(node, directory=Path("restored"))
     shell.copy(node.directory, copy.directory)
-    for exported, vote in ((node, "(granted)"), (copy, "(not granted)")):
+    for exported in (node, copy):
         switch(exported, routes.adapter)
         shown = shell.run("sh", "-c", 'raftlog dump "$0" >&2', exported.log).text
-        require(vote in shown, SILENT_LOSS, f"the vote of {exported.log} is not {vote}")
+        require("(not granted)" in shown, SILENT_LOSS, f"the leader on {exported.log} can resume")
 
 
 def own_snapshots(shape: Shape, shell: Shell) -> None:
@@ -262,7 +262,13 @@ def new_disk(shape: Shape, shell: Shell) -> None:
 
 
 def rollback_onto_the_old_log(shape: Shape, shell: Shell) -> None:
-    node = converted(shell, replace(shape, mode="open", machine="memory", place="other-name"), routes.side_by_side, purge=False)
+    node = Node(shell, replace(shape, mode="open", machine="memory", place="other-name"))
+    node.work()
+    old_log = node.log.read_bytes()
+    switch(node, routes.side_by_side)
+    node.work()
+    # Releases up to 0.9.0 could run beside the old log.
+    node.log.write_bytes(old_log)
     exits(0, shell, *routes.side_by_side(node).hint("migrate"))
     replace(node, on_fastlog=False).work()
 

@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 
-from lifecycle_node import Data, Node, Shape, Shell, Violation
+from lifecycle_node import DEAD_END, Data, Node, Shape, Shell, Violation
 from lifecycle_routes import (
     REPOSITORY,
     Route,
@@ -49,6 +49,10 @@ def load(folder: Path, shell: Shell) -> Node:
     shell.serial = facts["serial"]
     node = Node(shell, Shape(**facts["shape"]), on_fastlog=True, acknowledged=Data(frozenset(facts["keys"]), facts["cluster_id"]))
     shutil.copytree(folder / "node", node.directory, symlinks=True)
+    if node.shape.mode == "open" and node.has_redb_log():
+        step = shell.raftlog("verify", node.directory, "--before-start").hint("--in-place")
+        if not step or not shell.raftlog(*step).succeeded:
+            raise Violation(DEAD_END, "the upgrade step does not retire the redb file")
     return node
 
 

@@ -93,7 +93,11 @@ def routes_of(node: Node) -> list[Route]:
 
 def take(route: Route, node: Node) -> bool:
     """Deploys the other binary if the route succeeds."""
-    succeeded = route(node).succeeded
+    outcome = route(node)
+    # An application without an import does not start beside its redb file.
+    if outcome.succeeded and node.shape.mode == "open" and route is side_by_side and (step := outcome.hint("--in-place")):
+        outcome = node.shell.raftlog(*step)
+    succeeded = outcome.succeeded
     direction = "to redb" if node.on_fastlog else "to FastLog"
     node.shell.counts[f"{direction}, {route.__name__}: {'done' if succeeded else 'refused'}"] += 1
     if succeeded:
