@@ -134,6 +134,7 @@ fn a_vote_under_any_key_is_found_once_it_is_named_and_is_never_split_off() {
 
         let builder = || builder().redb_tables("raft_log", table).redb_key_of(Record::Vote, key);
         let mut store = block_on(builder().open()).unwrap();
+        super::start_as(&store, super::FOLLOWER);
         assert_eq!(block_on(store.read_vote()).unwrap(), Some(Vote::new_committed(7, 2)));
         assert_eq!(key_in(&state, key), None);
         lead(&mut store, 1, 10);

@@ -83,6 +83,24 @@ fn a_leader_that_comes_from_redb_holds_an_election_but_an_unused_conversion_retu
 }
 
 #[test]
+fn without_a_commit_index_only_the_last_entry_can_be_a_pending_change() {
+    for later_entries in [0, 1] {
+        let shell = Case::empty();
+        let mut store = start(&shell, "node", LEADER);
+        block_on(store.save_vote(&Vote::new_committed(1, LEADER))).unwrap();
+        let members = Membership::new(vec![BTreeSet::from([2, 3])], ());
+        let change = Entry { log_id: log_id(1, 1, 0), payload: EntryPayload::Membership(members) };
+        block_on(store.blocking_append([change])).unwrap();
+        for index in 1..=later_entries {
+            let later = Entry { log_id: log_id(1, 1, index), payload: EntryPayload::Blank };
+            block_on(store.blocking_append([later])).unwrap();
+        }
+        drop(store);
+        assert_eq!(has_grant(start(&shell, "node", LEADER)), later_entries == 0);
+    }
+}
+
+#[test]
 fn a_start_and_a_rollback_leave_the_grant_to_a_follower_and_during_a_change() {
     for (node, commit, keeps_grant) in
         [(LEADER, 9, true), (LEADER, 10, false), (FOLLOWER, 10, true)]

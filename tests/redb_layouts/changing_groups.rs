@@ -602,6 +602,7 @@ fn groups_that_an_application_on_openraft_has_imported_return_to_the_tables_of_i
         let logs = Vec::from(["1", "2"].map(|name| (name.to_owned(), own.clone())));
         let open = |_| async { Ok::<_, String>(logs.clone()) };
         let builder = Store::builder(case.path(FASTLOG)).other_tables_to(case.path("n/state.redb"));
+        let builder = builder.allow_lossy_codec();
         let groups = builder.import_groups_from(case.path("n/raft.redb"), open).await.unwrap();
         fill(groups.create("3").await.unwrap()).await;
         groups.remove("2").await.unwrap();

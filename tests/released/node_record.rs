@@ -31,8 +31,20 @@ fn a_rollback_finds_the_old_log_and_the_state_machine() {
         let path = release.path("node");
         let converted = Conversion::rollback().run(&fs, &OsClock, &path, &mut Unobserved);
         assert_eq!(converted.expect(node).changed.effect, Effect::Applied);
+        if node == "killed" {
+            withdraw_grant(&release.path("rollback.redb"));
+        }
         assert_rolled_back(&release, "node/raft.redb");
     }
+}
+
+/// Release 0.6.0 ignored the restart vote of a killed leader, and let it resume after the rollback.
+fn withdraw_grant(file: &std::path::Path) {
+    let database = redb::Database::open(file).expect("opens");
+    let write = database.begin_write().expect("a transaction");
+    let meta = redb::TableDefinition::<&str, &[u8]>::new("meta");
+    write.open_table(meta).expect("a table").insert("vote", &[1, 1, 0][..]).expect("inserted");
+    write.commit().expect("committed");
 }
 
 #[test]

@@ -99,7 +99,15 @@ fn repeat_and_check(name: &str, sample: &str, check: impl Fn(&Release)) {
             let (code, out, err) = raftlog_in(release.dir(), &Vec::from_iter(command.split(' ')));
             // A warning may disappear, but a new warning would stop a script.
             let succeeded = code == 0 || code == released_code;
-            assert!(succeeded, "{release}: {command}: exit code {code}\n{out}{err}");
+            // A node that has run beside its redb file needs the upgrade step before its next start.
+            let needs_upgrade = node.starts_with("side_by_side-open")
+                && command.contains("--before-start")
+                && code == 1
+                && out.contains("--to fastlog --in-place");
+            assert!(
+                succeeded || needs_upgrade,
+                "{release}: {command}: exit code {code}\n{out}{err}"
+            );
         }
         for (log, answer) in procedure.logs {
             release.assert_reads_as(&log, &answer);

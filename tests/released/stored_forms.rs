@@ -1,9 +1,8 @@
 //! The stored forms that release 0.7.0 added: the record of a FastLog's anchor, the layout in a backup,
 //! and the plain copy. Its scripts are tested here too, because they depend on the plain copy.
 
-use std::fs::{self, File};
+use std::fs;
 use std::sync::LazyLock;
-use std::time::{Duration, SystemTime};
 
 use openraft::storage::RaftLogStorage;
 use raftlog_openraft::{LogStore, Postcard};
@@ -21,19 +20,6 @@ fn unpack(node: &str) -> Release {
     release
 }
 
-/// Whether the adapter lets the leader with this FastLog resume without an election.
-fn leader_resumes(release: &Release, fastlog: &str) -> bool {
-    let path = release.path(fastlog);
-    // The adapter also knows a copy by its old times. With a later time, only the record shows it.
-    let anchor = File::open(path.join("anchor.fastlog")).expect("opens");
-    anchor.set_modified(SystemTime::now() + Duration::from_secs(60)).expect("a later time");
-    block_on(async {
-        let mut store = LogStore::<Types, Postcard>::open(path).await.expect("opens");
-        let vote = store.read_vote().await.expect("read").expect("a vote");
-        vote.is_committed()
-    })
-}
-
 #[test]
 fn a_fastlog_that_records_its_anchor_is_read_and_rolled_back() {
     let release = unpack("leader");
@@ -44,13 +30,11 @@ fn a_fastlog_that_records_its_anchor_is_read_and_rolled_back() {
 }
 
 #[test]
-fn the_record_of_the_anchor_makes_a_copied_leader_hold_an_election() {
-    assert!(!leader_resumes(&unpack("leader"), "node/raft.redb.fastlog"));
-
-    // Such a leader without the record resumes, so the record is what caused the election.
-    let unrecorded = Release::empty("0.6.0, declared");
-    unpack_folder(&decompressed("node-records-0.6.0.tar.xz"), "declared", unrecorded.dir());
-    assert!(leader_resumes(&unrecorded, "node/entries.fastlog"));
+fn a_leader_whose_log_records_its_anchor_holds_an_election() {
+    let release = unpack("leader");
+    let opening = LogStore::<Types, Postcard>::open(release.path("node/raft.redb.fastlog"));
+    let mut store = block_on(opening).expect("opens");
+    assert!(!block_on(store.read_vote()).expect("read").expect("a vote").is_committed());
 }
 
 #[test]

@@ -233,6 +233,10 @@ impl OnOpenraft {
         let builder = told!(builder, &self.tables, dir, self.records::<K>(history));
         block_on(async {
             let mut store = builder.open().await.unwrap_or_else(|error| panic!("{error}"));
+            // A follower keeps its grant in a rollback, and no history has this node as its leader.
+            store
+                .start_raft(|_, _, (), _, ()| async {}, u64::MAX, Default::default(), (), ())
+                .await;
             for step in steps {
                 match step {
                     Step::Vote { term, node } => {
