@@ -193,6 +193,26 @@ fn the_current_state_machine_is_moved_out_and_returns_with_a_rollback() {
 }
 
 #[test]
+fn a_split_file_is_trusted_unless_the_redb_file_has_later_rows() {
+    for used in ["n/state.redb", "n/raft.redb"] {
+        let case = node("shared");
+        case.run(0, &format!("rm -r {FASTLOG}"));
+        case.out(&format!(
+            "migrate n/raft.redb {FASTLOG} --to fastlog --other-tables-to n/state.redb"
+        ));
+        case.run(0, "touch -d '1 hour ago' n/raft.redb n/state.redb");
+        put(&case, used, "kv", "c", b"3");
+        if used == "n/raft.redb" {
+            refusal(&case, 12, STEP);
+            refusal(&case, 12, STEP_WITH_STATE);
+            case.run(0, "mv n/state.redb outdated.redb");
+        }
+        case.out(STEP_WITH_STATE);
+        assert_eq!(keys_in(&case, "n/state.redb"), ["a", "b", "c"], "{used}");
+    }
+}
+
+#[test]
 fn other_data_is_given_up_only_with_consent() {
     upgrade(&node("shared"), &format!("{STEP} --allow-loss other-tables"), "n/raft.redb", FASTLOG);
 }

@@ -115,7 +115,8 @@ impl<'r> Retirement<'r> {
         let moved_to = new_file(gate, conversion, old_log, &old, &state_machine)?;
         check_space(fs, logs, &fastlog, moved_to)?;
         let other_tables = match (&state_machine, moved_to) {
-            (StateMachineIn::SplitFile(_), _) | (StateMachineIn::Neither, None) => None,
+            (StateMachineIn::SplitFile(_) | StateMachineIn::OldFileOr(_), _)
+            | (StateMachineIn::Neither, None) => None,
             (_, Some(_)) => Some(Whereabouts::SplitOff),
             (_, None) => Some(Whereabouts::LeftBehind),
         };
@@ -212,7 +213,18 @@ fn new_file<'c>(
 ) -> Result<Option<&'c Path>, Refusal> {
     let fs = gate.fs.as_ref();
     let mut file = conversion.other_tables_to.as_deref();
+    let accepts_loss = conversion.request.allow_loss.contains(&LossName::OtherTables);
     match state_machine {
+        StateMachineIn::OldFileOr(split) if !accepts_loss => {
+            let what = format!(
+                "this state machine may be outdated, because {} has other rows and was written later",
+                old_log.display()
+            );
+            let way_out = "look up which file the application opens. If it is this one, add \
+                --allow-loss other-tables. Otherwise move it out of the directory, and name a new \
+                file with --other-tables-to";
+            return Err(refused(split, &what, way_out).into());
+        }
         StateMachineIn::OldFileInsteadOf(split) => {
             let what = format!(
                 "this state machine is outdated, because the application has continued with the one in {}",
@@ -222,7 +234,7 @@ fn new_file<'c>(
                 "move it out of the directory, and name a new file with --other-tables-to";
             return Err(refused(split, &what, way_out).into());
         }
-        StateMachineIn::SplitFile(split) => {
+        StateMachineIn::SplitFile(split) | StateMachineIn::OldFileOr(split) => {
             file = file.filter(|file| !is_same_place(fs, file, split));
             if file.is_some() && !old.has_newer_vote() {
                 let what = "the conversion has already moved the state machine to this file";
@@ -244,7 +256,6 @@ fn new_file<'c>(
             "this file has a newer vote than the FastLog, so the application may still vote in it";
         return Err(Refusal::NeedsFile { path, what, may_be_lost: false });
     }
-    let accepts_loss = conversion.request.allow_loss.contains(&LossName::OtherTables);
     if *state_machine == StateMachineIn::OldFile && !accepts_loss {
         let what = "this file also has other data of the application, which the FastLog lacks";
         return Err(Refusal::NeedsFile { path, what, may_be_lost: true });

@@ -3,7 +3,9 @@
 //! Up to release 0.9.0, an application could run on FastLog while its redb file stayed in place. It may have
 //! kept its state machine in that file, or even its vote, and may have emptied or deleted the old log.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -34,6 +36,9 @@ pub enum StateMachineIn {
     SplitFile(PathBuf),
     /// The conversion has written this file, but the old file has applied more entries.
     OldFileInsteadOf(PathBuf),
+    /// The conversion has written this file, but the old file has other rows, and was written later. No
+    /// applied index shows which of them the application uses.
+    OldFileOr(PathBuf),
 }
 
 /// The redb file at the path from which a log has moved to FastLog.
@@ -135,10 +140,26 @@ impl<'f> OldFile<'f> {
             // The application may have moved on to another kind of store.
             Err(_) => None,
         };
-        if progress.is_some_and(|order| order.is_lt()) {
-            return Ok(StateMachineIn::OldFileInsteadOf(split.to_owned()));
+        let split = split.to_owned();
+        Ok(match progress {
+            Some(Ordering::Less) => StateMachineIn::OldFileInsteadOf(split),
+            Some(Ordering::Equal) | None if self.has_later_rows_than(&split)? => {
+                StateMachineIn::OldFileOr(split)
+            }
+            _ => StateMachineIn::SplitFile(split),
+        })
+    }
+
+    /// Whether this file was written after the file `split`, and has other data than that file.
+    fn has_later_rows_than(&self, split: &Path) -> Result<bool, StoreError> {
+        let modified = |path| self.fs.metadata(path).ok().map(|found| found.modified_unix_ns);
+        let is_redb = kind_of_store(self.fs.as_ref(), split) == Some(StoreKind::Redb);
+        if !is_redb || modified(self.path) <= modified(split) {
+            return Ok(false);
         }
-        Ok(StateMachineIn::SplitFile(split.to_owned()))
+        let never_stop = &mut |_| ControlFlow::Continue(());
+        let own_rows = self.split_with(false, never_stop)?;
+        Ok(own_rows.difference_at(split, never_stop)?.is_some())
     }
 
     /// The names and row counts of the tables that have other rows than those of the log.
@@ -168,8 +189,16 @@ impl<'f> OldFile<'f> {
     /// # Errors
     /// As [`Split::read`].
     pub fn split(&self, progress: &mut Progress<'_>) -> Result<Split, StoreError> {
+        self.split_with(self.may_have_records_in_use(), progress)
+    }
+
+    fn split_with(
+        &self,
+        keeps_records: bool,
+        progress: &mut Progress<'_>,
+    ) -> Result<Split, StoreError> {
         match self.log().filter(|log| log.groups().is_ok_and(|groups| !groups.is_empty())) {
-            Some(log) => Split::read_with(self.fs, log, self.may_have_records_in_use(), progress),
+            Some(log) => Split::read_with(self.fs, log, keeps_records, progress),
             None => Split::of_whole_file(self.fs, self.path, progress),
         }
     }
