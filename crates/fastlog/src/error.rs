@@ -277,14 +277,15 @@ pub enum Refusal {
         /// The file.
         found: PathBuf,
     },
-    /// The placeholder at the path of the old log leads to another FastLog.
+    /// The old log has moved to another FastLog, as its placeholder or the name of that FastLog shows.
     #[error(
-        "the placeholder of the old log shows that this node's log is {}. Open that log, or move it \
-         to the path that the application uses",
+        "the old log has moved to {}. If that is this node's log, open it, or move it to the path \
+         that the application uses. If it is a second conversion of an outdated log, undo that \
+         conversion with raftlog's `revert`",
         fastlog.display()
     )]
     MovedElsewhere {
-        /// The FastLog to which the placeholder leads.
+        /// That FastLog.
         fastlog: PathBuf,
     },
 }

@@ -114,6 +114,11 @@ impl ExtendedOptions {
                 opened => opened?,
             }
         } else {
+            // A node that has no placeholder yet may still have a log.
+            let usual_log = with_suffix(old, USUAL_SUFFIX);
+            if !has_log(fs, dir) && has_log(fs, &usual_log) {
+                return Err(Refusal::MovedElsewhere { fastlog: usual_log }.into());
+            }
             for parent in [parent_of(dir), parent_of(old)] {
                 create_dirs(fs.as_vfs(), parent)
                     .map_err(|error| IoError::new("create", parent, error))?;

@@ -168,6 +168,15 @@ fn retired_stores_other_files_and_conversions_need_no_declaration() {
 }
 
 #[test]
+fn a_mistyped_name_creates_no_log_on_a_node_that_has_no_placeholder_yet() {
+    let node = Node::new();
+    node.open(NEW).expect("created");
+    let refused = node.start("raft.fastlog", OLD);
+    assert!(matches!(refused, Err(Error::Refused(Refusal::MovedElsewhere { .. }))));
+    node.start("other.redb.fastlog", "other.redb").expect("another shard starts");
+}
+
+#[test]
 #[cfg(target_os = "linux")]
 fn a_new_log_leaves_the_application_the_locks_of_its_own_database() {
     let node = Node::new();
