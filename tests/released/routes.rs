@@ -103,7 +103,7 @@ fn repeat_and_check(name: &str, sample: &str, check: impl Fn(&Release)) {
             let needs_upgrade = node.starts_with("side_by_side-open")
                 && command.contains("--before-start")
                 && code == 1
-                && out.contains("--to fastlog --in-place");
+                && format!("{out}{err}").contains("--to fastlog --in-place");
             assert!(
                 succeeded || needs_upgrade,
                 "{release}: {command}: exit code {code}\n{out}{err}"

@@ -277,7 +277,10 @@ fn an_export_replaces_the_old_log_in_the_store_of_the_state_machine() {
         drop(log);
         builder().export_to(dir.join("old"), |path| at(path, &own)).unwrap();
         assert_eq!((own.first_index(), own.last_index()), (Ok(compacted), Ok(last)));
-        assert_same(&LogStore::open(dir.join("log.exported")).unwrap(), &own, &mut random);
+        // The exported log does not open beside the store that has replaced it.
+        let elsewhere = tempfile::tempdir().unwrap();
+        copy_dir(&dir.join("log.exported"), &elsewhere.path().join("log"));
+        assert_same(&LogStore::open(elsewhere.path().join("log")).unwrap(), &own, &mut random);
     }
 }
 
