@@ -310,7 +310,7 @@ fn damage_and_a_running_application_change_nothing() {
         refusal(&case, 1, STEP);
     }
     let case = node("state-only");
-    let _state_machine = ServerLock::on(&case.path("n/raft.redb"));
+    let _state_machine = ServerLock::on(case.path("n/raft.redb"));
     case.raftlog(11, STEP_WITH_STATE);
     let case = node("compacted");
     let _log = FastLog::on_disk(case.path(FASTLOG), &Options::default()).unwrap();
@@ -380,7 +380,6 @@ fn the_fastlogs_of_earlier_releases_are_kept() {
             ("openraft-shared", "n/log.redb.fastlog"),
             ("raft-rs-memory", "n/log.fastlog"),
         ] {
-            println!("{release} {shape}");
             let case = Case::empty();
             let folder = format!("{release}/side_by_side-open-{shape}/node");
             unpack_folder(&nodes, &folder, &case.path("n"));
