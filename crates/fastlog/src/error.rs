@@ -277,6 +277,17 @@ pub enum Refusal {
         /// The file.
         found: PathBuf,
     },
+    /// The redb file from which the log was converted is still beside it.
+    #[error(
+        "expected a placeholder at {}, but the old build could still start on that file, without the \
+         later writes and votes. Stop the node, and run `raftlog migrate DIR --to fastlog --in-place`, \
+         where DIR is its data directory. For a trial, move the FastLog to another directory",
+        source_log.display()
+    )]
+    BesideSource {
+        /// The redb file.
+        source_log: PathBuf,
+    },
     /// The old log has moved to another FastLog, as its placeholder or the name of that FastLog shows.
     #[error(
         "the old log has moved to {}. If that is this node's log, open it, or move it to the path \

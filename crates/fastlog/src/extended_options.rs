@@ -47,7 +47,8 @@ impl Options {
     ///
     /// No log is created beside a redb file or a placeholder that is not named here, because that file
     /// may show where the node's real log is. To find them, the first bytes of every other file in
-    /// the directory are read. A log that exists already is opened without this search.
+    /// the directory are read. A log that exists already is only refused beside the redb file from which
+    /// it was converted, unless that file is named here.
     pub fn beside(self, path: impl AsRef<Path>) -> ExtendedOptions {
         ExtendedOptions::from(self).beside(path)
     }

@@ -1,6 +1,9 @@
 //! Refuses to create a log if the node's real log may be somewhere else. A wrong path or a disk that is
 //! not mounted would otherwise give the node an empty log, with which it could vote twice in one term.
+//!
+//! Also refuses to open a converted log beside its source, on which the old build could still start.
 
+use std::ffi::OsStr;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -13,6 +16,9 @@ use raftlog_vfs::{Vfs, parent_of};
 
 /// Follows the name of a store that an import has retired, and may be followed by a number.
 const IMPORTED_SUFFIX: &str = ".imported";
+/// Precedes the path of the source in the note of a converted group. The note is compact JSON, and this is
+/// the only part of it that the engine reads.
+const SOURCE_FIELD: &str = r#""old_log":""#;
 
 /// What the application has declared about the files beside its log.
 #[derive(Clone, Debug, Default)]
@@ -47,11 +53,30 @@ impl Neighbours {
         Ok(())
     }
 
+    /// Checks that the log in `dir`, of which a group has this `note`, is not beside the redb file from
+    /// which it was converted. A conversion in another directory may be a trial, and passes.
+    pub(crate) fn check_source(&self, vfs: &dyn Vfs, dir: &Path, note: &[u8]) -> Result<(), Error> {
+        let Some(name) = source_name(note) else { return Ok(()) };
+        let source = dir.with_file_name(name);
+        if self.allows_other_logs || self.is_named(&source) {
+            return Ok(());
+        }
+        let Ok(head) = placeholder::read_head(vfs, &source) else { return Ok(()) };
+        let is_placeholder = Contents::parse(&OsFs, &source, &head).is_some();
+        if head.starts_with(&placeholder::MAGIC) && !is_placeholder {
+            return Err(Refusal::BesideSource { source_log: source }.into());
+        }
+        Ok(())
+    }
+
     /// A [`Vfs`] cannot resolve links, so paths are resolved on the real file system. Paths that do not
     /// exist there are compared as they are spelled.
+    fn is_named(&self, path: &Path) -> bool {
+        self.named.iter().any(|named| is_same_place(&OsFs, named, path))
+    }
+
     fn check_file(&self, vfs: &dyn Vfs, path: &Path, new: &Path) -> Result<(), Error> {
-        let is_named = self.named.iter().any(|named| is_same_place(&OsFs, named, path));
-        if is_named || is_retired(path) {
+        if self.is_named(path) || is_retired(path) {
             return Ok(());
         }
         // The application cannot have kept its log in a file that it cannot read.
@@ -77,6 +102,13 @@ pub(crate) fn lost_log(placeholder: &Path) -> Error {
                  Check its path, mount its disk or restore a backup: with an empty log the node could \
                  vote twice",
     }
+}
+
+/// The file name of the source that the `note` of a converted group records.
+fn source_name(note: &[u8]) -> Option<&OsStr> {
+    let (_, rest) = str::from_utf8(note).ok()?.split_once(SOURCE_FIELD)?;
+    let (path, _) = rest.split_once('"')?;
+    Path::new(path).file_name()
 }
 
 fn is_retired(path: &Path) -> bool {

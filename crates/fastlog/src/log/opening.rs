@@ -43,7 +43,8 @@ impl FastLog {
     ///
     /// # Errors
     /// `NotFound`; `Locked` if another process is using the log; `Fault` if synced data is damaged
-    /// or missing (the files are left unchanged); `Unsupported` for another format version; `Io`.
+    /// or missing (the files are left unchanged); `Unsupported` for another format version; `Refused`
+    /// if the log was converted from a redb file that is still beside it; `Io`.
     pub fn open(
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,

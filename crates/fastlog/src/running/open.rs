@@ -135,6 +135,15 @@ impl Opener<'_> {
         neighbours.check(self.vfs.as_ref(), self.dir)
     }
 
+    fn check_source(&self, tables: &Tables) -> Result<(), Error> {
+        let Some(neighbours) = self.neighbours else { return Ok(()) };
+        // A group that was created after the conversion may have no note.
+        let Some(group) = tables.groups.values().find(|group| !group.note.is_empty()) else {
+            return Ok(());
+        };
+        neighbours.check_source(self.vfs.as_ref(), self.dir, &group.note)
+    }
+
     /// Creates a log. The directory must be missing or empty.
     pub(crate) fn create(&self) -> Result<Opened, Error> {
         match self.paths()? {
@@ -249,6 +258,7 @@ impl Opener<'_> {
         // 3. Decide whether the replay stopped at the end, at a torn tail or at damage.
         let verdict = judge(&mut walk, stop, anchor.newest)?;
         refuse_damage(&walk, &verdict)?;
+        self.check_source(&walk.tables)?;
         let judged = self.clock.monotonic();
 
         // 4. Repair the files, so that a writer can continue where the replay stopped.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::change::{Error, duplicate};
 use crate::event::Observer;
 use crate::fastlog::format::RESERVE_FILE;
-use crate::fastlog::{self, ARCHIVE_NAMES, Batch, FastLog, Fill, LogView, Options, Stepping};
+use crate::fastlog::{self, ARCHIVE_NAMES, Batch, Fill, LogView, Options, Stepping};
 use crate::model::change::Action;
 use crate::model::{GroupId, IoError, LogState};
 use crate::store::Format;
@@ -76,7 +76,8 @@ fn append_states(fs: &Arc<dyn Fs>, dir: &Path, amend: Amendment<'_>) -> Result<(
         stepping: Stepping::Caller,
         ..Options::default()
     };
-    let log = FastLog::open(vfs, Arc::new(OsClock), dir, &options)?;
+    // The redb file is retired by the change that installs this copy.
+    let log = options.beside_other_logs().open(vfs, Arc::new(OsClock), dir)?;
     for (group, number) in log.groups() {
         let Some(stored) = log.state(number) else { continue };
         let mut state = stored.clone();

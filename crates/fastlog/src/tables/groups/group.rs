@@ -14,7 +14,7 @@ use raftlog_model::{
 pub(crate) struct Group {
     pub(crate) id: GroupId,
     pub(super) schema: Option<String>,
-    pub(super) note: SharedBytes,
+    pub(crate) note: SharedBytes,
     pub(crate) hard: HardState,
     /// The stable keys. They are in an `Arc`, so that a reader can copy them after it has released
     /// the lock, and does not block writers meanwhile.
