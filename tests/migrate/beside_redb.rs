@@ -6,7 +6,7 @@ use std::fs;
 use std::sync::LazyLock;
 
 use raftlog::fastlog::format::GroupNo;
-use raftlog::fastlog::{Batch, FastLog, Options};
+use raftlog::fastlog::{Batch, Error, FastLog, Options, Refusal};
 use raftlog::model::{Candidate, Entry, LogIndex, Term};
 use raftlog::store::redb::placeholder;
 use raftlog_openraft::{Codec, Postcard};
@@ -213,6 +213,54 @@ fn a_split_file_is_trusted_unless_the_redb_file_has_later_rows() {
 }
 
 #[test]
+fn a_copy_that_has_dropped_the_times_does_not_make_an_outdated_split_file_trusted() {
+    let case = node("shared");
+    case.run(0, &format!("rm -r {FASTLOG}"));
+    case.out(&format!("migrate n/raft.redb {FASTLOG} --to fastlog --other-tables-to n/state.redb"));
+    put(&case, "n/raft.redb", "kv", "c", b"3");
+    case.run(0, "touch -d '1 minute' n/state.redb");
+    refusal(&case, 12, STEP);
+}
+
+#[test]
+fn the_stamp_of_0_9_0_shows_which_file_was_written_whatever_the_times() {
+    static SPLIT: LazyLock<Vec<u8>> = LazyLock::new(|| decompressed("split-0.9.0.tar.xz"));
+    for (used, touched) in [("n/state.redb", "n/raft.redb"), ("n/raft.redb", "n/state.redb")] {
+        let case = Case::empty();
+        unpack_folder(&SPLIT, "split", &case.path("n"));
+        put(&case, used, "kv", "c", b"3");
+        case.run(0, &format!("touch -d '1 minute' {touched}"));
+        if used == "n/raft.redb" {
+            refusal(&case, 12, STEP);
+            case.run(0, "mv n/state.redb outdated.redb");
+        }
+        case.out(STEP_WITH_STATE);
+        assert_eq!(keys_in(&case, "n/state.redb"), ["a", "b", "c"], "{used}");
+    }
+}
+
+#[test]
+fn the_engine_opens_no_conversion_beside_its_redb_file() {
+    let case = node("compacted");
+    let open = |log: &str| FastLog::on_disk(case.path(log), &Options::default()).map(drop);
+    let before = contents(&case.path("n"));
+    let expected = Refusal::BesideSource { source_log: case.path("n/raft.redb") };
+    assert!(matches!(open(FASTLOG), Err(Error::Refused(refusal)) if refusal == expected));
+    let wrong_old_path = case.path("n/raft.db");
+    let opened =
+        FastLog::on_disk_replacing(case.path(FASTLOG), wrong_old_path, None, &Options::default());
+    assert!(matches!(opened, Err(Error::Refused(refusal)) if refusal == expected));
+    assert!(contents(&case.path("n")) == before);
+
+    case.run(0, &format!("cp -r {FASTLOG} trial"));
+    open("trial").unwrap();
+    let dual = Options::default().beside(case.path("n/raft.redb"));
+    drop(dual.on_disk(case.path(FASTLOG)).unwrap());
+    case.out(STEP);
+    open(FASTLOG).unwrap();
+}
+
+#[test]
 fn other_data_is_given_up_only_with_consent() {
     upgrade(&node("shared"), &format!("{STEP} --allow-loss other-tables"), "n/raft.redb", FASTLOG);
 }
@@ -252,7 +300,8 @@ fn a_newer_vote_in_redb_goes_into_the_fastlog_and_stays_in_the_moved_file() {
 #[test]
 fn of_two_votes_of_openraft_in_one_term_the_one_for_the_higher_node_is_kept() {
     let hard_state = |case: &Case| {
-        let log = FastLog::on_disk(case.path("n/log.redb.fastlog"), &Options::default()).unwrap();
+        let options = Options::default().beside(case.path("n/log.redb"));
+        let log = options.on_disk(case.path("n/log.redb.fastlog")).unwrap();
         log.state(log.groups()[0].1).unwrap().hard
     };
     for (node_in_redb, is_newer) in [(0, false), (100, true)] {

@@ -217,7 +217,8 @@ fn new_file<'c>(
     match state_machine {
         StateMachineIn::OldFileOr(split) if !accepts_loss => {
             let what = format!(
-                "this state machine may be outdated, because {} has other rows and was written later",
+                "this state machine may be outdated, because {} has other rows, and may have been \
+                 written since the conversion",
                 old_log.display()
             );
             let way_out = "look up which file the application opens. If it is this one, add \

@@ -219,6 +219,11 @@ pub trait Store: LogSource + RecordScan {
     fn default_durability(&self) -> Option<Durability> {
         None
     }
+    /// When a FastLog was created.
+    #[doc(hidden)]
+    fn created_unix_ms(&self) -> Option<u64> {
+        None
+    }
     /// What the reader of a redb file has not understood.
     #[doc(hidden)]
     fn unread(&self) -> super::Unread {

@@ -36,8 +36,8 @@ pub enum StateMachineIn {
     SplitFile(PathBuf),
     /// The conversion has written this file, but the old file has applied more entries.
     OldFileInsteadOf(PathBuf),
-    /// The conversion has written this file, but the old file has other rows, and was written later. No
-    /// applied index shows which of them the application uses.
+    /// The conversion has written this file, but the old file has other rows, and may have been written
+    /// since. No applied index shows which of them the application uses.
     OldFileOr(PathBuf),
 }
 
@@ -143,18 +143,39 @@ impl<'f> OldFile<'f> {
         let split = split.to_owned();
         Ok(match progress {
             Some(Ordering::Less) => StateMachineIn::OldFileInsteadOf(split),
-            Some(Ordering::Equal) | None if self.has_later_rows_than(&split)? => {
-                StateMachineIn::OldFileOr(split)
+            Some(Ordering::Greater) => StateMachineIn::SplitFile(split),
+            Some(Ordering::Equal) | None => {
+                if self.may_be_written(files, &split) && self.differs_from(&split)? {
+                    StateMachineIn::OldFileOr(split)
+                } else {
+                    StateMachineIn::SplitFile(split)
+                }
             }
-            _ => StateMachineIn::SplitFile(split),
         })
     }
 
-    /// Whether this file was written after the file `split`, and has other data than that file.
-    fn has_later_rows_than(&self, split: &Path) -> Result<bool, StoreError> {
+    /// Whether the application may have written its state machine to this file since the conversion.
+    fn may_be_written(&self, files: &AppFiles, split: &Path) -> bool {
         let modified = |path| self.fs.metadata(path).ok().map(|found| found.modified_unix_ns);
-        let is_redb = kind_of_store(self.fs.as_ref(), split) == Some(StoreKind::Redb);
-        if !is_redb || modified(self.path) <= modified(split) {
+        let is_later_than_split = modified(self.path) > modified(split);
+        let Some(checksums) = files.record.as_ref().and_then(NodeRecord::old_log_checksums) else {
+            // A copy that has dropped the times is later than the conversion too, and proves nothing.
+            let modified_ms = modified(self.path).map(|unix_ns| unix_ns / 1_000_000);
+            return is_later_than_split
+                || modified_ms > self.fastlog.created_unix_ms().map(i128::from);
+        };
+        let checksum = self.file.commit.user.map_or(0, |root| root.child.checksum);
+        if checksums.contains(&checksum) {
+            return false;
+        }
+        // An application that uses the split file may still vote in this one, or may have emptied its log.
+        let is_emptied = self.groups.iter().all(|(_, old, _)| old.bounds.is_none());
+        is_later_than_split || !(is_emptied || self.has_newer_vote())
+    }
+
+    /// Whether this file has other data than the file `split`.
+    fn differs_from(&self, split: &Path) -> Result<bool, StoreError> {
+        if kind_of_store(self.fs.as_ref(), split) != Some(StoreKind::Redb) {
             return Ok(false);
         }
         let never_stop = &mut |_| ControlFlow::Continue(());

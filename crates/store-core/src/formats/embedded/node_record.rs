@@ -50,6 +50,9 @@ pub struct NodeRecord {
     /// Whether a placeholder has taken the path of the old log. Only a rollback may put a log there again.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_placeholder: bool,
+    /// `LAST_INDEX:OFFSETS:CHECKSUMS` of the redb file at a conversion by release 0.9.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) old_log_stamp: Option<String>,
     /// Whether the imported store is known to have tables or keys that the FastLog lacks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_base: bool,
@@ -77,6 +80,12 @@ impl NodeRecord {
             state: state.map(spell),
             ..NodeRecord::default()
         }
+    }
+
+    /// The checksums that the tables of the redb file had at the conversion, in either of its commits.
+    pub(crate) fn old_log_checksums(&self) -> Option<Vec<u128>> {
+        let (_, checksums) = self.old_log_stamp.as_ref()?.rsplit_once(':')?;
+        checksums.split(',').map(|hex| u128::from_str_radix(hex, 16).ok()).collect()
     }
 
     /// Puts the record into the note of a group, unless that note belongs to another format.

@@ -250,6 +250,10 @@ impl Store for FastLogStore {
         self.view.anchor()?.default_level
     }
 
+    fn created_unix_ms(&self) -> Option<u64> {
+        self.view.anchor().map(|anchor| anchor.created_unix_ms)
+    }
+
     fn own_hard_state(&self, group: &GroupId) -> Option<HardState> {
         self.view.state(group).map(|state| state.hard)
     }
