@@ -904,7 +904,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         'raftlog;runbook' {
             [CompletionResult]::new('--nodes', '--nodes', [CompletionResultType]::ParameterName, 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]')
             [CompletionResult]::new('--render', '--render', [CompletionResultType]::ParameterName, 'What to print: sh for the script, md for the script with explanations, ansible for a playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]')
-            [CompletionResult]::new('--strays', '--strays', [CompletionResultType]::ParameterName, 'Used by the generated scripts: list files in a node''s log location that do not belong to the node')
+            [CompletionResult]::new('--strays', '--strays', [CompletionResultType]::ParameterName, 'List the files in a node''s log location that do not belong to the node')
             [CompletionResult]::new('--keep', '--keep', [CompletionResultType]::ParameterName, 'For --part and --strays: the name of the log to keep')
             [CompletionResult]::new('--patience', '--patience', [CompletionResultType]::ParameterName, 'For --part and --strays: how long to wait for a log that is in use')
             [CompletionResult]::new('--in-use', '--in-use', [CompletionResultType]::ParameterName, 'Used by the generated scripts: exit with 11 if a server has this log open')

@@ -185,7 +185,7 @@ _raftlog_flag() {
         migrate:--from) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite' needed=1 ;;
         migrate:--to | migrate:--to-format) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal raft-engine' needed=1 ;;
         migrate:--group) kind=text needed=1 ;;
-        migrate:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118' needed=1 ;;
+        migrate:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118 R135' needed=1 ;;
         migrate:--durability | migrate:--raft-duration) kind=choice choices='-1 0 1' needed=1 ;;
         migrate:--time-form) kind=choice choices='old new' needed=1 ;;
         migrate:--pause) kind=text needed=1 ;;
@@ -209,7 +209,7 @@ _raftlog_flag() {
         migrate:--redb-file-pattern) kind=text needed=1 ;;
         migrate:--color) kind=choice choices='auto always never' needed=1 ;;
         compact:--out) kind=path needed=1 ;;
-        compact:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118' needed=1 ;;
+        compact:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118 R135' needed=1 ;;
         compact:--pause) kind=text needed=1 ;;
         compact:--wal-dir) kind=directory needed=1 ;;
         compact:--lock-timeout) kind=text needed=1 ;;
@@ -548,7 +548,7 @@ _raftlog_argument() {
         discard:0) kind=path ;;
         export:0) kind=path ;;
         runbook:0) kind=choice choices='dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb' ;;
-        explain:*) kind=choice choices='HardState R101 R102 R103 R104 R105 R106 R107 R108 R109 R110 R111 R112 R113 R114 R115 R116 R117 R118 R119 R120 R121 R122 R123 R124 R125 R126 R127 R128 R129 R130 S01 S02 S03 S04 S05 S06 S07 S08 S09 S10 S11 S12 S13 S14 S15 S16 S17 S18 adapter appended-at application archive base cancelled commit-index conversion disk-first durability entry entry-kind extensions fastlog finding findings group groups high hole in-place internal io kind layout layout-syntax live-copy locked loss low mem-first members mid mismatch node not-found not-read ok old-files opaque other-tables partial payloads placeholder purge-mark redb redb-flags refused rejoin remedy revert rollback rollback-refused runbook schema scope segment snapshot snapshot-marker sole-voter space stable-keys stale-state-machine state-keys state-machine store strategy summary superseded-records sync term torn-write unknown-fields unsupported usage verdict vote vote-candidate warnings' ;;
+        explain:*) kind=choice choices='HardState R101 R102 R103 R104 R105 R106 R107 R108 R109 R110 R111 R112 R113 R114 R115 R116 R117 R118 R119 R120 R121 R122 R123 R124 R125 R126 R127 R128 R129 R130 R131 R132 R133 R134 R135 R136 R137 R138 R139 R140 S01 S02 S03 S04 S05 S06 S07 S08 S09 S10 S11 S12 S13 S14 S15 S16 S17 S18 adapter appended-at application archive base cancelled commit-index conversion disk-first durability entry entry-kind extensions fastlog finding findings group groups high hole in-place internal io kind layout layout-syntax live-copy locked loss low mem-first members mid mismatch node not-found not-read ok old-files opaque other-tables partial payloads placeholder purge-mark redb redb-flags refused rejoin remedy revert rollback rollback-refused runbook schema scope segment snapshot snapshot-marker sole-voter space stable-keys stale-state-machine state-keys state-machine store strategy summary superseded-records sync term torn-write unknown-fields unsupported usage verdict vote vote-candidate warnings' ;;
         schema:0) kind=choice choices='inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get dump' ;;
         completions:0) kind=choice choices='bash elvish fish powershell zsh' ;;
         man:0) kind=directory ;;

@@ -876,7 +876,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         &'raftlog;runbook'= {
             cand --nodes 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]'
             cand --render 'What to print: sh for the script, md for the script with explanations, ansible for a playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]'
-            cand --strays 'Used by the generated scripts: list files in a node''s log location that do not belong to the node'
+            cand --strays 'List the files in a node''s log location that do not belong to the node'
             cand --keep 'For --part and --strays: the name of the log to keep'
             cand --patience 'For --part and --strays: how long to wait for a log that is in use'
             cand --in-use 'Used by the generated scripts: exit with 11 if a server has this log open'

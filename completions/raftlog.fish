@@ -883,7 +883,8 @@ R107\t''
 R108\t''
 R109\t''
 R113\t''
-R118\t''"
+R118\t''
+R135\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
 0\t''
 1\t''"
@@ -1060,7 +1061,8 @@ R107\t''
 R108\t''
 R109\t''
 R113\t''
-R118\t''"
+R118\t''
+R135\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l durability -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
 0\t''
 1\t''"
@@ -1216,7 +1218,8 @@ R107\t''
 R108\t''
 R109\t''
 R113\t''
-R118\t''"
+R118\t''
+R135\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
@@ -2566,7 +2569,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l render -d 'W
 md\t''
 ansible\t''
 inventory\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'Used by the generated scripts: list files in a node\'s log location that do not belong to the node' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'List the files in a node\'s log location that do not belong to the node' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --part and --strays: the name of the log to keep' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --part and --strays: how long to wait for a log that is in use' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'Used by the generated scripts: exit with 11 if a server has this log open' -r -F

@@ -31,7 +31,6 @@
 #[doc(hidden)]
 pub mod bench;
 mod commands;
-mod compat;
 mod ui;
 
 #[doc(no_inline)]
@@ -52,25 +51,17 @@ pub use raftlog_model::{bytes, rules};
 #[doc(hidden)]
 pub use raftlog_simulate as simulate;
 #[doc(no_inline)]
+pub use raftlog_store as store;
+#[doc(no_inline)]
 pub use raftlog_vfs as vfs;
+
+/// The parts of the output that the tests compare with the manual and the schemas.
 #[doc(hidden)]
-pub use ui::report;
+pub mod report {
+    pub use crate::ui::report::{Exit, document, schema};
+}
 
 /// The command line.
 pub mod cli {
     pub use crate::commands::{command, run};
-}
-
-/// Readers and writers of all formats.
-pub mod store {
-    #[doc(no_inline)]
-    pub use raftlog_store::*;
-
-    /// etcd's write-ahead log.
-    #[doc(hidden)]
-    pub mod etcd_wal {
-        #[doc(hidden)]
-        pub use crate::compat::etcd_wal::*;
-        pub use raftlog_store::etcd_wal::*;
-    }
 }

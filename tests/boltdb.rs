@@ -7,9 +7,9 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use data_encoding::{BASE64, HEXLOWER};
 use raftlog::model::{GroupId, IndexRange};
-use raftlog::store::open::open;
 use raftlog::store::{HeadPiece, Level, OpenOptions};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};

@@ -17,11 +17,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::opening::open;
 use raftlog::event::Unobserved;
 use raftlog::model::{Code, Entry, Findings, GroupId, IndexRange, LogState, Place, Severity};
-use raftlog::store::open::open;
 use raftlog::store::{Level, OpenOptions, StoreError};
-use raftlog::verify::{self, verify};
+use raftlog::verify;
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use raftlog::vfs::sim::{Dice, Seed};
@@ -85,19 +85,19 @@ pub struct Contents {
 
 impl Contents {
     fn has(&self, code: Code) -> bool {
-        self.findings.count(code) > 0
+        self.findings.with_code(code) > 0
     }
 
     /// The offset at which a torn tail is reported.
     fn torn_from(&self) -> Option<u64> {
-        let torn = self.findings.kept().find(|finding| finding.code == TORN_TAIL)?;
+        let torn = self.findings.iter().find(|finding| finding.code == TORN_TAIL)?;
         Some(torn.place.as_ref()?.offset_bytes)
     }
 
     /// Whether raftlog reports an error or a warning that it does not report for the sound store.
     fn has_new_problem(&self, sound: &Contents) -> bool {
         let count = |contents: &Contents| contents.findings.errors() + contents.findings.warnings();
-        let mut problems = self.findings.kept().filter(|fault| fault.severity > Severity::Info);
+        let mut problems = self.findings.iter().filter(|fault| fault.severity > Severity::Info);
         let is_torn_earlier =
             self.torn_from().zip(sound.torn_from()).is_some_and(|(now, before)| now < before);
         self.has_bad_entries
@@ -160,10 +160,17 @@ pub fn read(path: &Path, options: &OpenOptions) -> Option<Contents> {
     }
     let size: u64 = store.files().iter().map(|file| file.size_bytes).sum();
     assert!(steps <= 64 + size / 4, "{steps} steps in {size} bytes");
-    let options = verify::Options::default();
-    let outcome = verify((&opened).into(), &options, &mut Unobserved).expect("verified");
+    let outcome =
+        verify::read((&opened).into(), raftlog::store::Level::Full, None, &mut Unobserved)
+            .map(|(outcome, _)| outcome)
+            .expect("verified");
     contents.findings = outcome.findings;
     Some(contents)
+}
+
+/// The number of errors with this `code`.
+fn errors_with(findings: &Findings, code: raftlog::model::Code) -> u64 {
+    findings.counts().find(|(own, ..)| *own == code).map_or(0, |(.., errors)| errors)
 }
 
 /// How a file is damaged.

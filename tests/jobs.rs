@@ -10,16 +10,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::opening::open;
 use raftlog::backup::{self, BackupOptions, Compression, Destination, RestoreOptions};
 use raftlog::event::Unobserved;
 use raftlog::migrate::{self, OtherTables, RealTargets};
 use raftlog::model::{Entry, GroupId, IndexRange, LogState};
 use raftlog::repair;
 use raftlog::simulate::{JobPaths, copy_file_tree, cut_power_at_every_moment, moments_of_job};
-use raftlog::store::open::{open, open_damaged};
 use raftlog::store::target::Target;
 use raftlog::store::{
-    Damaged, Format, OpenOptions, OpenStore, RedbFormat, RedbSchema, StoreError, unwatched,
+    DamagedStore, Format, OpenOptions, OpenStore, RedbFormat, RedbSchema, StoreError, unwatched,
     with_strict_reads,
 };
 use raftlog::vfs::sim::{
@@ -445,8 +445,9 @@ fn repair_log(fs: &SimFs) -> Result<(), Failed> {
     let (fs, clock, redb) = (shared_fs(fs), SimClock::default(), RedbSchema::default());
     let run = || {
         let (source, options) = (Path::new(LOG), OpenOptions::default());
-        let Damaged { salvage, snapshots, .. } =
-            open_damaged(&fs, &clock, source, &options, &mut unwatched)?;
+        let DamagedStore { salvage, snapshots, .. } =
+            DamagedStore::open(&fs, &clock, source, &options, &mut unwatched)
+                .map_err(StoreError::from)?;
         let target = Target::check(Arc::clone(&fs), Path::new(TARGET), REPLACE_PARTIAL)?;
         let job = repair::Job {
             salvage: salvage.as_ref(),

@@ -120,11 +120,12 @@ fn a_file_that_several_programs_may_write_is_locked() {
 
 #[test]
 fn no_process_can_write_a_redb_file_while_raftlog_reads_it() {
-    use raftlog::store::{OpenOptions, open};
+    use crate::support::opening::open;
+    use raftlog::store::OpenOptions;
     use raftlog::vfs::os::{OsClock, OsFs};
     let (_dir, path, _target) = copy("redb-basic", "compacted");
     let fs: std::sync::Arc<dyn raftlog::vfs::Fs> = std::sync::Arc::new(OsFs);
-    let opened = open::open(&fs, &OsClock, &path, &OpenOptions::default()).expect("opens");
+    let opened = open(&fs, &OsClock, &path, &OpenOptions::default()).expect("opens");
     let modes = [
         redb::ConcurrencyMode::ExclusiveWriter,
         redb::ConcurrencyMode::SingleWriter,

@@ -11,11 +11,11 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use data_encoding::HEXLOWER;
 use raftlog::model::{Candidate, Entry, GroupId, IndexRange};
 use raftlog::store::codec::{Encoding, LeaderIdForm, ValueCodec};
-use raftlog::store::open::open;
-use raftlog::store::{OpenOptions, Opened};
+use raftlog::store::{OpenOptions, OpenStore};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;
@@ -39,7 +39,7 @@ fn dump(archive: &str) -> Vec<Value> {
     lines.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
 }
 
-fn opened(path: &Path) -> Opened {
+fn opened(path: &Path) -> OpenStore {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     let opened = open(&fs, &OsClock, path, &OpenOptions::default());
     opened.unwrap_or_else(|error| panic!("{}: {error}", path.display()))

@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-/// The layers of a crate, lowest first. A module may use only modules in lower layers. `compat` is
-/// in no layer: it may use every module, and other modules re-export from it.
+/// The layers of a crate, lowest first. A module may use only modules in lower layers.
 type Layers = &'static [&'static [&'static str]];
 
 const ARCHITECTURE: [(&str, Layers); 5] = [
@@ -64,17 +63,16 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
             &["error", "reports"],
             &["support"],
             &["limits"],
-            &["counters", "options"],
             &["paths"],
             &["placeholder"],
-            &["neighbours"],
+            &["archive", "neighbours"],
+            &["counters", "options"],
             &["files"],
             &["tables"],
             &["replay"],
             &["read"],
             &["write"],
             &["running"],
-            &["extended_options"],
             &["bulk", "log"],
         ],
     ),
@@ -127,8 +125,7 @@ fn code(dir: &str) -> Vec<(String, String)> {
     let is_test = |path: &str| {
         path.split(['/', '.']).any(|part| matches!(part, "tests" | "redb_tests" | "selfcheck"))
     };
-    let files =
-        sources(dir).into_iter().filter(|(path, _)| !is_test(path) && !path.starts_with("compat"));
+    let files = sources(dir).into_iter().filter(|(path, _)| !is_test(path));
     let code = files.map(|(path, text)| {
         let text = text.split("#[cfg(test)]\nmod tests {").next().expect("code");
         let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
@@ -181,7 +178,7 @@ fn the_store_has_at_most_a_dozen_modules() {
 fn every_import_in_the_store_and_the_engine_names_a_module() {
     let [_, store, _, _, engine] = ARCHITECTURE;
     for (dir, layers) in [store, engine] {
-        let is_module = |name: &&str| *name == "compat" || layers.concat().contains(name);
+        let is_module = |name: &&str| layers.concat().contains(name);
         for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
             let other = used_modules(&text).into_iter().find(|name| !is_module(name));
             assert_eq!(other, None, "{dir}/{path}");
@@ -229,7 +226,7 @@ fn no_code_searches_a_message() {
     for dir in libraries().into_iter().chain(["src".to_owned()]) {
         for (path, text) in code(&dir) {
             let text: String = text.split_whitespace().collect();
-            for words in ["to_string()", "message", "hint", "reason", "way_out", "what", "why"] {
+            for words in ["to_string()", "message", "hint", "reason", "next_step", "what", "why"] {
                 for search in ["contains(", "starts_with(", "ends_with(", "find("] {
                     assert!(
                         !text.contains(&format!("{words}.{search}")),
@@ -249,11 +246,10 @@ fn each_command_has_its_file() {
 }
 
 #[test]
-fn old_names_are_in_the_compat_module_of_each_crate() {
+fn no_item_is_kept_for_old_programs() {
     for dir in libraries().into_iter().chain(["src".to_owned()]) {
-        // A method of a trait cannot be defined anywhere else.
-        for (path, text) in code(&dir).iter().filter(|(path, _)| path != "api/store.rs") {
-            assert!(!text.contains("#[deprecated"), "{dir}/{path}");
+        for (path, text) in code(&dir) {
+            assert!(!text.contains("#[deprecated") && !path.contains("compat"), "{dir}/{path}");
         }
     }
 }
@@ -269,7 +265,7 @@ fn the_oracle_does_not_use_the_engine() {
         let text = text.split("#[cfg(test)]").next().expect("code");
         // Most other modules of the simulator use the engine.
         let mut used = used_modules(text);
-        used.retain(|name| !["oracle", "check", "mode", "compat"].contains(name));
+        used.retain(|name| !["oracle", "check", "mode"].contains(name));
         assert!(used.is_empty(), "oracle/{path} uses {used:?}");
         assert!(!text.contains("raftlog_fastlog"), "oracle/{path} uses the engine");
         assert!(!text.contains("raftlog_store"), "oracle/{path} uses the readers");

@@ -71,7 +71,7 @@ TESTS_BY_PLACE = [
     ),
     ("crates/jobs/src/change/", [*WRITERS, *CHANGES, suite("apply::crashes::")]),
     ("crates/jobs/src/(backup|archive)/", [*WRITERS, suite("backup::")]),
-    ("crates/jobs/src/(compat/)?compact|src/", [*WRITERS, suite("cli::compact::|recover::|runbook::arguments")]),
+    ("crates/jobs/src/compact|src/", [*WRITERS, suite("cli::compact::|recover::|runbook::arguments")]),
     (".*/(boltdb|bbolt)", [*WRITERS, suite("boltdb::|repair::bolt")]),
     (".*/etcd", [*WRITERS, suite("etcd::|repair::etcd|rewind::")]),
     (".*/raft_engine/", [*WRITERS, suite("raft_engine::")]),
@@ -114,7 +114,6 @@ SYNC_TESTS_BY_PLACE = [
         "crates/jobs/src/change/",
         [suite("apply::crashes::a_", level="quick"), suite("apply::crashes::every_sync_is_needed")],
     ),
-    ("crates/jobs/src/compat/compact", [suite("cli::compact::.*is_synced")]),
     ("crates/jobs/src/(assess|rewind)/|src/", [suite("syncs::|runbook::arguments::.*is_synced")]),
     ("", [suite("jobs::a_power_cut_leaves"), suite("syncs::|ownership::.*are_synced")]),
 ]

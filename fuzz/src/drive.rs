@@ -4,19 +4,21 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::opening::open;
 use raftlog::backup;
-use raftlog::decode::{self, Program, Values};
+use raftlog::decode::{self, Values};
 use raftlog::event::Unobserved;
-use raftlog::inspect::{self, EntryOptions, PayloadMode, RecordOptions};
+use raftlog::inspect::{self, EntryQuery, PayloadMode, RecordOptions};
 use raftlog::migrate::{self, LossName, RealTargets};
 use raftlog::model::{
     Code, Dialect, Entry, EntryKind, GroupId, IndexRange, LogIndex, NodeIds, Severity, SharedBytes,
 };
 use raftlog::repair;
 use raftlog::store::codec::{self, ValueCodec};
-use raftlog::store::open::{open, open_damaged};
 use raftlog::store::target::Target;
-use raftlog::store::{Format, Level, OpenOptions, Opened, Reading, SinkOptions, Store, StoreError};
+use raftlog::store::{
+    Format, Level, OpenOptions, OpenStore, Reading, SinkOptions, Store, StoreError,
+};
 use raftlog::verify;
 use raftlog::vfs::sim::{Profile, SimClock, SimFs};
 use raftlog::vfs::{FileKind, Fs, OpenMode, Vfs};
@@ -133,13 +135,15 @@ fn check_range(store: &dyn Store, group: &GroupId, entries: &[Entry]) {
 }
 
 /// Runs everything that `raftlog inspect` can show. Nothing may panic.
-fn inspect_all(opened: &Opened) {
+fn inspect_all(opened: &OpenStore) {
     let store = opened.store.as_ref();
-    let _ = inspect::stats(opened.into(), None, &mut Unobserved);
-    let product = opened.description.product();
+    let _ = inspect::overview_of(opened.into(), None, true, &mut Unobserved);
+    let server = opened.description.server();
     for payload in [PayloadMode::Auto, PayloadMode::Utf8] {
-        let options = EntryOptions { payload, product, ..EntryOptions::default() };
-        let _ = inspect::entries(
+        let mut options = EntryQuery::default();
+        options.payload = payload;
+        options.server = server;
+        let _ = inspect::show_entries(
             store,
             &options,
             &mut |item| {
@@ -172,14 +176,14 @@ fn with_small_pages(to: Format, sink: SinkOptions) -> SinkOptions {
 /// Migrates a store to `out`, and accepts every loss.
 pub fn migrate_to(
     fs: &Arc<dyn Fs>,
-    opened: &Opened,
+    opened: &OpenStore,
     to: Format,
     out: &Path,
 ) -> Result<migrate::Outcome, migrate::Error> {
     let clock = SimClock::new();
     let target = Target::check(Arc::clone(fs), out, true)?;
     // A request chooses the schema of a redb target, such as `raw` for rows that cannot be decoded.
-    let chosen = migrate::Request::to(to).options(opened)?;
+    let chosen = migrate::Request::to(to).options_for(opened.into())?;
     let options = migrate::Options {
         sink: with_small_pages(to, chosen.sink),
         allow_loss: LossName::ALL.to_vec(),
@@ -187,7 +191,14 @@ pub fn migrate_to(
         ..migrate::Options::to(to)
     };
     let targets = RealTargets { fs, clock: &clock };
-    migrate::run(opened.into(), target, &options, &targets, &clock, &mut Unobserved)
+    migrate::run(
+        migrate::Source::of(opened.into()),
+        target,
+        &options,
+        &targets,
+        &clock,
+        &mut Unobserved,
+    )
 }
 
 /// Migrates a store to the format `to` and opens the target. The migration compares both stores and
@@ -195,7 +206,7 @@ pub fn migrate_to(
 /// `groups`. If `is_sound` is set, the migration must not report damage.
 fn check_migration(
     fs: &Arc<dyn Fs>,
-    opened: &Opened,
+    opened: &OpenStore,
     to: Format,
     groups: &[(GroupId, Vec<Entry>)],
     is_sound: bool,
@@ -237,7 +248,7 @@ fn check_migration(
             fail(&format!("property migrate-{to}-mismatch"), difference);
         }
         Err(migrate::Error::Findings { outcome }) if is_sound => {
-            let errors = outcome.findings.kept().filter(|fault| fault.severity == Severity::Error);
+            let errors = outcome.findings.iter().filter(|fault| fault.severity == Severity::Error);
             let lines: Vec<String> =
                 errors.map(|fault| format!("{} {fault}", fault.code)).collect();
             fail(&format!("property sound-not-migrated-{to}"), lines.join("\n"));
@@ -256,7 +267,9 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     let clock = SimClock::new();
     let options = OpenOptions::default();
     let watch = &mut raftlog::store::unwatched;
-    let Ok(damaged) = open_damaged(fs, &clock, path, &options, watch) else { return };
+    let Ok(damaged) = raftlog::store::DamagedStore::open(fs, &clock, path, &options, watch) else {
+        return;
+    };
     let Ok(target) = Target::check(Arc::clone(fs), Path::new("/fixed"), true) else { return };
     let job = repair::Job {
         salvage: damaged.salvage.as_ref(),
@@ -277,7 +290,6 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
         }
         Err(_) => return,
     };
-    let _ = repair::findings(damaged.salvage.as_ref(), &repair);
     if let Some(entries) = sound_entries.filter(|entries| *entries > repair.entries) {
         let details = format!("{entries} entries verify, {} are repaired", repair.entries);
         fail("property repair-loses-sound", details);
@@ -295,14 +307,15 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
         Ok(repaired) => repaired,
         Err(error) => return fail("property repaired-unopened", error.to_string()),
     };
-    let options = verify::Options::default();
-    let Ok(verified) = verify::verify((&repaired).into(), &options, &mut Unobserved) else {
+    let Ok(verified) = verify::read((&repaired).into(), Level::Full, None, &mut Unobserved)
+        .map(|(outcome, _)| outcome)
+    else {
         return;
     };
     // The new log is verified without the snapshots of its node, which may cover a hole.
     let snapshots = damaged.snapshots.iter().flat_map(|all| all.list());
     let after_snapshot = snapshots.filter_map(|snapshot| snapshot.index.next()).max();
-    let first_error = verified.findings.kept().find(|fault| {
+    let first_error = verified.findings.iter().find(|fault| {
         let is_covered = fault.code == Code::HOLE && fault.index <= after_snapshot;
         fault.severity == Severity::Error && !is_covered
     });
@@ -336,8 +349,8 @@ pub fn store(target: &str, input: &Input, choice: u32) {
     let result = open(&fs, &clock, &path, &options);
     let unreadable = matches!(result, Err(StoreError::Fault(_)));
     if let Ok(opened) = result {
-        let verified =
-            verify::verify((&opened).into(), &verify::Options::default(), &mut Unobserved);
+        let verified = verify::read((&opened).into(), Level::Full, None, &mut Unobserved)
+            .map(|(outcome, _)| outcome);
         let errors = verified.as_ref().map_or(1, |outcome| outcome.findings.errors());
         let mut groups = Vec::new();
         for group in opened.store.groups().unwrap_or_default().into_iter().take(GROUPS_MAX) {
@@ -420,17 +433,6 @@ pub fn archive(input: &Input) {
     }
 }
 
-const PROGRAMS: [Option<Program>; 9] = [
-    None,
-    Some(Program::Dkron),
-    Some(Program::Consul),
-    Some(Program::Nomad),
-    Some(Program::Vault),
-    Some(Program::OpenBao),
-    Some(Program::Etcd),
-    Some(Program::DgraphAlpha),
-    Some(Program::DgraphZero),
-];
 /// How the programs and libraries encode memberships.
 const DIALECTS: [Dialect; 13] = [
     Dialect::Any,
@@ -448,12 +450,14 @@ const DIALECTS: [Dialect; 13] = [
     Dialect::Dqlite,
 ];
 
-/// Decodes a payload with the decoder of each program in `PROGRAMS`, and as each entry kind.
+/// Decodes a payload with the decoder of each server, and as each entry kind.
 /// Nothing may panic.
 pub fn payload(data: &[u8]) {
-    for program in PROGRAMS {
+    let decoders = raftlog::store::servers::all().filter_map(|server| server.entries.decoder);
+    for decoder in decoders.map(Some).chain([None]) {
         for values in [Values::Sizes, Values::Shown] {
-            let decoded = decode::decode(program, Dialect::Any, EntryKind::Command, data, values);
+            let decoded =
+                decode::payload_as_json(decoder, Dialect::Any, EntryKind::Command, data, values);
             if let Some(decoded) = decoded {
                 let _ = decoded.value.to_string();
             }
@@ -461,20 +465,18 @@ pub fn payload(data: &[u8]) {
     }
     for kind in EntryKind::ALL {
         for dialect in DIALECTS {
-            let decoded = decode::decode(None, dialect, kind, data, Values::Shown);
+            let decoded = decode::payload_as_json(None, dialect, kind, data, Values::Shown);
             if let Some(decoded) = decoded {
                 let _ = decoded.value.to_string();
             }
-            if let Some(members) = decode::membership(dialect, kind, data) {
-                let _ = members.joint_majority();
-            }
-            let _ = decode::tells_membership(dialect, kind, data);
+            let _ = decode::membership(dialect, kind, data);
+            let _ = decode::decodes_as_membership(dialect, kind, data);
         }
         // Apply the membership change twice. The second time, the server has already been added or
         // removed.
         let mut servers = Vec::new();
-        decode::take_change(kind, data, &mut servers);
-        decode::take_change(kind, data, &mut servers);
+        decode::apply_membership_change(Dialect::Any, kind, data, &mut servers);
+        decode::apply_membership_change(Dialect::Any, kind, data, &mut servers);
     }
 }
 

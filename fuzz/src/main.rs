@@ -9,6 +9,7 @@ mod drive;
 mod input;
 mod keys;
 mod mutate;
+mod opening;
 mod summary;
 mod tool;
 

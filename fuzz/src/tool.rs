@@ -5,15 +5,14 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raftlog::backup::{self, BackupOptions, Compression, Destination, Verdict};
+use crate::opening::open;
+use raftlog::backup::{self, BackupOptions, Compression, Destination};
 use raftlog::event::Unobserved;
 use raftlog::model::IndexRange;
 use raftlog::store::codec::ValueCodec;
-use raftlog::store::open::open;
 use raftlog::store::{Format, OpenOptions};
 use raftlog::vfs::Fs;
 use raftlog::vfs::sim::SimClock;
@@ -183,9 +182,6 @@ fn add_store(corpus: &Path, name: &str, input: &Input) {
 /// Backs up a data directory, and adds the backup's files to the `archive` corpus.
 fn add_backup(corpus: &Path, name: &str, fs: &Arc<dyn Fs>, path: &Path) {
     let out = Path::new("/backup.tar.gz");
-    let judge = &mut |_: &_, _: &mut dyn raftlog::event::Observer| {
-        ControlFlow::Continue(Verdict::not_judged("a seed"))
-    };
     let options = BackupOptions {
         open: OpenOptions::default(),
         compression: Compression::new(1).expect("a level"),
@@ -194,7 +190,7 @@ fn add_backup(corpus: &Path, name: &str, fs: &Arc<dyn Fs>, path: &Path) {
     };
     let clock = SimClock::new();
     let destination = Destination::File(out.to_owned());
-    if backup::backup(fs, &clock, path, destination, &options, judge, &mut Unobserved).is_err() {
+    if backup::Request::new(options).run(fs, &clock, path, destination, &mut Unobserved).is_err() {
         return;
     }
     let Some((_, bytes)) = drive::read_files(fs.as_ref(), out).pop() else { return };

@@ -12,7 +12,7 @@ use crate::fastlog::policy::{BATCH_ENTRIES, BATCH_INTERVAL, Flush, Strategy};
 use crate::model::Durability;
 
 /// Maximum size of a value (an entry's payload).
-pub const VALUE_BYTES_MAX: usize = 1 << 20;
+pub(crate) const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// Declares an enum whose variants each have a string name, with `ALL`, `as_str` and `FromStr`.
 macro_rules! named_enum {
@@ -21,6 +21,7 @@ macro_rules! named_enum {
     }) => {
         $(#[$about])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[allow(clippy::enum_variant_names, reason = "raft-engine is the name of an engine")]
         pub enum $name {
             $($(#[$doc])* $variant,)+
         }
@@ -220,7 +221,7 @@ pub struct Mode {
 
 impl Mode {
     /// Every mode, the default first.
-    pub const ALL: [Mode; 4] = [
+    pub(crate) const ALL: [Mode; 4] = [
         Mode { strategy: Strategy::DiskFirst, flush: Flush::Immediate },
         Mode { strategy: Strategy::DiskFirst, flush: Flush::BATCH },
         Mode { strategy: Strategy::MemFirst, flush: Flush::Immediate },
@@ -229,7 +230,7 @@ impl Mode {
 }
 
 /// Formats a flush policy: `immediate`, `batch`, `batch:THRESHOLD,INTERVAL_MS`.
-pub fn flush_words(flush: Flush) -> String {
+pub(crate) fn flush_words(flush: Flush) -> String {
     match flush {
         Flush::Immediate => "immediate".to_owned(),
         Flush::BATCH => "batch".to_owned(),
@@ -243,7 +244,7 @@ pub fn flush_words(flush: Flush) -> String {
 ///
 /// # Errors
 /// An explanatory message if `text` is not a valid policy.
-pub fn parse_flush(text: &str) -> Result<Flush, String> {
+pub(crate) fn parse_flush(text: &str) -> Result<Flush, String> {
     let wrong = || {
         let (entries, ms) = (BATCH_ENTRIES, BATCH_INTERVAL.as_millis());
         format!("{text:?} is not immediate, batch or batch:ENTRIES,MS, as in batch:{entries},{ms}")
@@ -316,7 +317,7 @@ pub struct Cell {
 impl Cell {
     /// The baseline for this cell: the same measurement with the engine `limit`. `None` if the
     /// operation has no baseline.
-    pub fn limit(&self) -> Option<Cell> {
+    pub(crate) fn limit(&self) -> Option<Cell> {
         use Operation::{DeleteRange, Set, SetUint64, StoreLog, StoreLogs};
         let writes = [Set, SetUint64, DeleteRange, StoreLog, StoreLogs];
         if self.workload == Workload::S
@@ -334,18 +335,18 @@ impl Cell {
 
     /// The same cell with the smallest log. `None` unless the cell belongs to workload S, which
     /// compares logs of different sizes.
-    pub fn smallest(&self) -> Option<Cell> {
+    pub(crate) fn smallest(&self) -> Option<Cell> {
         (self.workload == Workload::S).then(|| Cell { extent: 1, ..self.clone() })
     }
 
     /// The log that must exist before the measurement, if the cell measures how long opening takes.
-    pub fn log_to_open(&self) -> Option<LogShape> {
+    pub(crate) fn log_to_open(&self) -> Option<LogShape> {
         let payload_bytes = self.value.0;
         (self.workload == Workload::G).then_some(LogShape { entries: self.extent, payload_bytes })
     }
 
     /// The measurement ends early once it has written this many bytes.
-    pub fn bytes_max(&self) -> u64 {
+    pub(crate) fn bytes_max(&self) -> u64 {
         const BYTES_PER_SECOND: f64 = (2u64 << 30) as f64;
         let bytes = (self.seconds * BYTES_PER_SECOND) as u64;
         bytes.clamp(16 << 20, 1 << 30)
@@ -353,7 +354,7 @@ impl Cell {
 
     /// Estimated size of the log before the measurement, in bytes. Assumes 256 bytes per group and
     /// 128 bytes of overhead per entry.
-    pub fn filled_bytes(&self) -> u64 {
+    pub(crate) fn filled_bytes(&self) -> u64 {
         match self.operation {
             Operation::AfterSegments => self.extent.saturating_mul(SEGMENT_BYTES),
             Operation::AfterGroups => self.extent.saturating_mul(256),
@@ -362,7 +363,7 @@ impl Cell {
     }
 
     /// The most disk space that the cell needs, in bytes.
-    pub fn disk_space_needed_bytes(&self) -> u64 {
+    pub(crate) fn disk_space_needed_bytes(&self) -> u64 {
         if matches!(self.operation, Operation::OpenIndex | Operation::OpenEntries) {
             // Up to three engines each need a log to open, and all are kept until the run ends.
             return self.extent.saturating_mul(3 * (self.value.0 as u64 + 256));
@@ -450,7 +451,7 @@ fn number<T: FromStr>(text: &str) -> Result<T, String> {
 ///
 /// # Errors
 /// When there is no such strategy.
-pub fn parse_strategy(text: &str) -> Result<Strategy, String> {
+pub(crate) fn parse_strategy(text: &str) -> Result<Strategy, String> {
     let found = Strategy::ALL.into_iter().find(|strategy| strategy.as_str() == text);
     found.ok_or_else(|| format!("{text:?} is not disk-first or mem-first"))
 }

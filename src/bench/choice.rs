@@ -11,7 +11,7 @@ use crate::model::Durability;
 use Durability::{High, Low, Mid};
 
 /// How many seconds a cell is measured by default.
-pub const SECONDS: f64 = 0.15;
+pub(crate) const SECONDS: f64 = 0.15;
 
 const B128: ValueBytes = ValueBytes(128);
 const KIB1: ValueBytes = ValueBytes(1 << 10);
@@ -142,7 +142,7 @@ impl Default for Choice {
 
 impl Choice {
     /// The cells to measure. Cells that are compared with each other are adjacent.
-    pub fn cells(&self) -> Vec<Cell> {
+    pub(crate) fn cells(&self) -> Vec<Cell> {
         let mut cells = Vec::new();
         for workload in self.chosen_workloads() {
             let is_in_workload = |series: &&Series| series.workload == workload;
@@ -163,7 +163,7 @@ impl Choice {
     }
 
     /// The first flag that was given but has no effect on the chosen workloads.
-    pub fn flag_without_effect(&self) -> Option<&'static str> {
+    pub(crate) fn flag_without_effect(&self) -> Option<&'static str> {
         let any = |is_affected: fn(Workload) -> bool| self.chosen_workloads().any(is_affected);
         // Workload G opens the logs given with `--log`, which also sets their value size. It always
         // uses durability level 1.

@@ -28,7 +28,7 @@ const ENTRY_PAYLOAD_FIELD: u64 = 4;
 const RECORD_DATA_FIELD: u64 = 3;
 
 /// Writes a log into a new directory.
-pub struct SegmentWriter {
+pub(crate) struct SegmentWriter {
     fs: Arc<dyn Fs>,
     dir: PathBuf,
     metadata: Metadata,
@@ -52,7 +52,7 @@ impl SegmentWriter {
     ///
     /// # Errors
     /// When an I/O operation fails.
-    pub fn create(
+    pub(crate) fn create(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         metadata: Metadata,
@@ -82,7 +82,7 @@ impl SegmentWriter {
     ///
     /// # Errors
     /// When an I/O operation fails.
-    pub fn entry(&mut self, entry: &Entry) -> Result<(), StoreError> {
+    pub(crate) fn entry(&mut self, entry: &Entry) -> Result<(), StoreError> {
         if self.written_bytes + self.buffer.len() as u64 >= SEGMENT_BYTES {
             self.write_and_sync()?;
             let (sequence, first) = (self.segments, entry.index.0);
@@ -104,7 +104,7 @@ impl SegmentWriter {
     ///
     /// # Errors
     /// When an I/O operation fails.
-    pub fn state(&mut self, term: Term, commit: LogIndex) -> Result<(), StoreError> {
+    pub(crate) fn state(&mut self, term: Term, commit: LogIndex) -> Result<(), StoreError> {
         self.state = Some((term, commit));
         self.put_record(STATE, &encode_numbers(&[term.0, 0, commit.0]));
         self.write_if_full()
@@ -114,7 +114,7 @@ impl SegmentWriter {
     ///
     /// # Errors
     /// When an I/O operation fails.
-    pub fn finish(mut self) -> Result<(), StoreError> {
+    pub(crate) fn finish(mut self) -> Result<(), StoreError> {
         self.write_and_sync()?;
         Ok(self.fs.sync_dir(&self.dir).map_err(io_error("sync", &self.dir))?)
     }
@@ -228,7 +228,7 @@ mod tests {
         writer.finish().expect("synced");
         let (alone, lock) = (false, None);
         let store = EtcdWalStore::open(&fs, &wal, alone, lock, &mut unwatched).expect("opened");
-        assert_eq!(store.opening_faults(), []);
+        assert_eq!(store.opening_findings(), []);
         let entries = store.entries(&GroupId::Unnamed, IndexRange::ALL).expect("the group");
         let found: Vec<u64> = entries.map(|one| one.expect("sound").entry.index.0).collect();
         assert_eq!(found, (1..=70).collect::<Vec<_>>());

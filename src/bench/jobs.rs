@@ -25,7 +25,7 @@ use crate::vfs::{Clock, Fs, parent_of};
 
 /// What to measure.
 #[derive(Clone, Debug)]
-pub struct JobsOptions {
+pub(crate) struct JobsOptions {
     /// An existing directory to work in. Everything created there is removed at the end.
     pub dir: PathBuf,
     /// Number of rounds.
@@ -44,7 +44,7 @@ pub struct JobsOptions {
 
 /// The time and memory used by one run of a command.
 #[derive(Clone, Debug, PartialEq)]
-pub struct CommandCost {
+pub(crate) struct CommandCost {
     /// Wall time.
     pub elapsed: Duration,
     /// Peak memory of the process.
@@ -53,7 +53,8 @@ pub struct CommandCost {
 
 /// Runs a program with these arguments in a new process, and discards its output. If the path of
 /// the program is `None`, raftlog itself is run. If the program fails, returns its error message.
-pub type Launch<'a> = dyn FnMut(Option<&Path>, &[OsString]) -> Result<CommandCost, String> + 'a;
+pub(crate) type Launch<'a> =
+    dyn FnMut(Option<&Path>, &[OsString]) -> Result<CommandCost, String> + 'a;
 
 /// The entries-per-second targets apply only up to this payload size. With larger payloads,
 /// throughput depends on the disk.
@@ -72,7 +73,7 @@ struct Times {
 
 /// Creates each log, and measures every job and its limit once per round. Returns the figures
 /// collected so far even if the run ends early. Removes everything it created.
-pub fn run_jobs(
+pub(crate) fn run_jobs(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     options: &JobsOptions,

@@ -40,13 +40,13 @@ pub struct LogShape {
 impl LogShape {
     /// The default logs on which `bench` times commands: 1 GiB in entries of 1 KiB, and 4 million
     /// entries of 128 B.
-    pub const FULL: [LogShape; 2] = [
+    pub(crate) const FULL: [LogShape; 2] = [
         LogShape { entries: 1 << 20, payload_bytes: 1 << 10 },
         LogShape { entries: 4_000_000, payload_bytes: 128 },
     ];
 
     /// A description such as "1000 entries of 128 B".
-    pub fn description(&self) -> String {
+    pub(crate) fn description(&self) -> String {
         format!("{} entries of {} B", self.entries, self.payload_bytes)
     }
 
@@ -72,7 +72,7 @@ impl LogShape {
     ///
     /// # Errors
     /// When the log cannot be written, or entries cannot be generated for the schema.
-    pub fn write_redb_with_schema(
+    pub(crate) fn write_redb_with_schema(
         &self,
         fs: &Arc<dyn Fs>,
         schema: &str,

@@ -3,9 +3,6 @@
 //! A pass is one synced entry for each group. The limit writes the payloads of a pass with one call
 //! and syncs them. The engines of a case stay open, and take one short turn in each round, because
 //! the speed of a disk drifts.
-//!
-//! This workload has its own rows, because [`Workload`] and [`Row`](crate::bench::Row) are released
-//! types that cannot be extended.
 
 mod writer;
 

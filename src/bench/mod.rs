@@ -14,8 +14,8 @@
 
 pub(crate) mod ageing;
 mod batches;
-pub mod cell;
-pub mod choice;
+pub(crate) mod cell;
+pub(crate) mod choice;
 mod engines;
 mod error;
 mod etcd_log;
@@ -23,26 +23,21 @@ mod job_limits;
 mod jobs;
 mod logs;
 pub(crate) mod many_groups;
-pub mod measure;
-pub mod rounds;
-mod row;
+pub(crate) mod measure;
+pub(crate) mod rounds;
+pub(crate) mod row;
 
 use serde::Serialize;
 
-pub use crate::fastlog::policy::{Flush, Strategy};
+pub(crate) use crate::fastlog::policy::{Flush, Strategy};
 pub use error::Error;
-#[doc(hidden)]
-pub use etcd_log::SegmentWriter;
-pub use jobs::{CommandCost, JobsOptions, Launch, run_jobs};
+pub(crate) use jobs::{CommandCost, JobsOptions, run_jobs};
 pub use logs::LogShape;
-pub use row::{FlushNote, Latency, Row};
-
-#[doc(hidden)]
-pub use crate::compat::bench::*;
+pub(crate) use row::{Latency, Row};
 
 /// The machine on which the figures were measured.
 #[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
-pub struct Machine {
+pub(crate) struct Machine {
     /// Number of usable processors.
     pub cpus: u64,
     /// Processor model, if the system reports it.
@@ -56,7 +51,7 @@ pub struct Machine {
 /// One job on one log, compared with its limit, a baseline that does the minimum work that the job
 /// needs.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
-pub struct JobRow {
+pub(crate) struct JobRow {
     /// The job: "migrate redb to fastlog", "verify fastlog", ...
     pub job: String,
     /// The log: "1048576 entries of 1024 B", ...
@@ -89,7 +84,7 @@ pub struct JobRow {
 
 /// A job's throughput, compared with its target.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
-pub struct Pace {
+pub(crate) struct Pace {
     /// Entries per second, across the rounds.
     pub entries_per_s: Spread,
     /// The target: a lower bound for the median of `entries_per_s`.
@@ -100,7 +95,7 @@ pub struct Pace {
 
 /// Comparison of a job with another program's equivalent.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
-pub struct Peer {
+pub(crate) struct Peer {
     /// The other program's job, which has its own row.
     pub job: String,
     /// The other program's time divided by raftlog's time, per round.
@@ -113,7 +108,7 @@ pub struct Peer {
 
 /// The result of `bench`.
 #[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
-pub struct BenchResult {
+pub(crate) struct BenchResult {
     /// The machine.
     pub machine: Machine,
     /// Number of rounds. Everything is measured once in each round.
@@ -128,7 +123,7 @@ pub struct BenchResult {
 
 /// The minimum, median and maximum of several measurements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, schemars::JsonSchema)]
-pub struct Spread {
+pub(crate) struct Spread {
     /// Smallest.
     pub min: f64,
     /// Median; the mean of the middle two if the number of measurements is even.
@@ -139,7 +134,7 @@ pub struct Spread {
 
 impl Spread {
     /// The spread of `values`; zeros if there are none.
-    pub fn of(values: &[f64]) -> Spread {
+    pub(crate) fn of(values: &[f64]) -> Spread {
         let mut sorted = values.to_vec();
         sorted.sort_by(f64::total_cmp);
         let (Some(min), Some(max)) = (sorted.first(), sorted.last()) else {
@@ -152,7 +147,7 @@ impl Spread {
     }
 
     /// The spread of `a / b` for each pair. Leaves out pairs with a `b` of 0.
-    pub fn of_ratios(a: &[f64], b: &[f64]) -> Spread {
+    pub(crate) fn of_ratios(a: &[f64], b: &[f64]) -> Spread {
         let ratios: Vec<f64> =
             a.iter().zip(b).filter(|(_, b)| **b > 0.0).map(|(a, b)| a / b).collect();
         Spread::of(&ratios)

@@ -45,7 +45,7 @@ pub struct Plan {
 
 /// What to measure, and where.
 #[derive(Clone, Debug)]
-pub struct CellsOptions {
+pub(crate) struct CellsOptions {
     /// An existing directory to work in. Everything created there is removed at the end.
     pub dir: PathBuf,
     /// Number of rounds.
@@ -58,7 +58,7 @@ pub struct CellsOptions {
 
 /// Measures a cell in a new process, which works in the given directory. The error is what the
 /// process printed.
-pub type LaunchCell<'a> = dyn FnMut(&Cell, &Path) -> Result<Outcome, String> + 'a;
+pub(crate) type LaunchCell<'a> = dyn FnMut(&Cell, &Path) -> Result<Outcome, String> + 'a;
 
 /// What was measured, and whether the measurement ended early.
 pub struct Measured {
@@ -72,7 +72,7 @@ pub struct Measured {
 ///
 /// # Errors
 /// When there is not enough disk space.
-pub fn plan(fs: &dyn Fs, options: &CellsOptions) -> Result<Plan, Error> {
+pub(crate) fn plan(fs: &dyn Fs, options: &CellsOptions) -> Result<Plan, Error> {
     let cells = options.cells.len() as u64;
     let (opening, others): (Vec<&Cell>, Vec<&Cell>) =
         options.cells.iter().partition(|cell| cell.log_to_open().is_some());
@@ -126,7 +126,7 @@ pub(super) fn estimate_seconds(cells: &[Cell]) -> f64 {
 
 /// Measures every cell once in each round. Every second round measures the cells in reverse order.
 /// Everything created in the directory is removed, even after an error.
-pub fn run_cells(
+pub(crate) fn run_cells(
     fs: &Arc<dyn Fs>,
     options: &CellsOptions,
     plan: Plan,

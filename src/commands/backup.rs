@@ -51,8 +51,6 @@ pub struct Backup {
     /// In a directory, the archive is named after its source and the time in UTC, and --quiet prints
     /// only that name.
     dest: Option<PathBuf>,
-    // The other commands get these two from `spelling`. Here they are part of the released
-    // `cli::command()`.
     /// The same as PATH
     #[arg(long, hide = true, value_name = "PATH")]
     pub(super) data_dir: Option<PathBuf>,

@@ -9,7 +9,7 @@ use raftlog_jobs::plan::{Member, Plan};
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::model::remedy::Advice;
-use crate::model::{Order, Remedy, Severity};
+use crate::model::{Remedy, Severity};
 use crate::store::redb::SignOfNoGroup;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -82,7 +82,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             }
             return Err(failure);
         };
-        nodes.order_by(|a, b| a.name.cmp(&b.name));
+        nodes.sort_by(|a, b| a.name.cmp(&b.name));
         answer.exit = match comparison.standing() {
             Standing::Sound => Exit::Ok,
             Standing::Doubtful => Exit::Warnings,
@@ -401,7 +401,7 @@ fn why_not_opened(node: &Given) -> String {
 
 /// One `verify` command for the nodes on this machine, and one for each other node.
 fn verify_steps(mut nodes: Vec<&Given>) -> Vec<Step> {
-    nodes.order_by(|a, b| a.name.cmp(&b.name));
+    nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes.dedup_by(|a, b| a.name == b.name);
     let (far, near): (Vec<_>, Vec<_>) =
         nodes.into_iter().partition(|node| matches!(node.read, Ok(Stored::Summary(_))));

@@ -59,7 +59,7 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         if to.is_none() && has_old_files && node.unfinished().is_none() {
             removed = check_deletion(session, arguments, &node)?;
         }
-        let discarded = node.discard_with(&beside, to.as_deref(), *dry_run, &mut session.watch());
+        let discarded = node.discard(&beside, to.as_deref(), *dry_run, &mut session.watch());
         let mut discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
         answer.text = text(arguments, &discarded, session.out);
         if !removed.is_empty() && discarded.kept.is_empty() {

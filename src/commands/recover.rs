@@ -18,7 +18,7 @@ use crate::compare::nodes::Comparison;
 use crate::compare::recover::{self, Peers, Plan, Recovery, Refusal, Survivor};
 use crate::compare::summary::relocated;
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Finding, Order, Rule, Server};
+use crate::model::{Code, Finding, Server};
 use crate::node::NodeState;
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::servers::snapshots::undialable;
@@ -121,7 +121,7 @@ fn with_doubt<R>(
     let warning =
         format!("{} {}\n", paint.warning("warning:"), words::escaped_except_backslashes(doubt));
     answer.text.insert_str(0, &paint.folded(&warning));
-    answer.findings.push(Finding::note(Rule::UNCHECKED, doubt.to_owned()));
+    answer.findings.push(Finding::note(Code::UNCHECKED, doubt.to_owned()));
     Ok(())
 }
 
@@ -349,7 +349,7 @@ fn plan(
     let others = nodes.iter().filter(|node| is_spread && node.name != kept.name);
     let others: Vec<String> = others.map(place).collect();
     let mut views: Vec<_> = comparison.outcome.cluster.nodes.iter().collect();
-    views.order_by_key(|view| view.path != best.path);
+    views.sort_by_key(|view| view.path != best.path);
     let members = (!arguments.address.is_empty())
         .then(|| new_members(verdict, &views, &node, member, &arguments.address));
     let members = members.transpose().map_err(|error| match error {

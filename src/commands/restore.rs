@@ -10,10 +10,9 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args};
 
 use crate::assess::COMPARE_GROUPS;
-use crate::backup::{self, Manifest, Part, Provenance, Restoration, RestoreOptions, RestoreResult};
+use crate::backup::{self, Manifest, Part, Provenance, RestoreOptions, RestoreResult};
 use crate::change::Grant;
 use crate::commands::backup::{failure_of, verify_command};
-use crate::model::Order;
 use crate::store::open::recognise;
 use crate::store::servers::libraries::new_id_by_format;
 use crate::store::{Owner, unused_name};
@@ -82,7 +81,7 @@ fn restore_archive(
     refuse_false_promise_of_log(session.fs.as_ref(), dest)?;
     let restore = |archive, replace_partial| {
         let options = RestoreOptions { dry_run, replace_partial };
-        backup::restore_described(&session.fs, archive, dest, options, &mut session.watch())
+        backup::restore(&session.fs, archive, dest, options, &mut session.watch())
     };
     let file = || backup::Source::File(path.clone());
     let mut done = match is_piped(path) {
@@ -128,10 +127,9 @@ fn restore_archive(
         source.files = vec![SourceFile { path: name.to_string(), size_bytes: found.size_bytes }];
         answer.sources = Sources::One(source);
     }
-    answer.text = archive::restoration_text(&name, &done, session.out);
+    answer.text = archive::restore_text(&name, &done, session.out);
     answer.text += &durability::note_line(durability_at(&session.fs, dest));
-    let Restoration { restored, provenance, missing_grant, .. } = done;
-    let wal_flag = provenance.wal_dir.as_deref().map(wal_dir_flag);
+    let wal_flag = done.provenance.wal_dir.as_deref().map(wal_dir_flag);
     if wal_flag.is_some() {
         answer.text.push_str(&format!(
             "note: the original node runs with --wal-dir, but {} has the log inside: start etcd on \
@@ -139,27 +137,27 @@ fn restore_archive(
             words::path(dest)
         ));
     }
-    answer.backup = Some(provenance);
+    answer.backup = Some(done.provenance);
     answer.is_plan = dry_run;
     let is_strict = false;
-    answer.exit = exit_for_severity(restored.findings.worst(), is_strict);
-    let missing_owner = restored.owner.map(|owner| Grant::Owner(owner, vec![dest.clone()]));
-    grants::report(&Vec::from_iter(missing_owner.into_iter().chain(missing_grant)), answer);
-    let verdict = &restored.manifest.verdict;
+    answer.exit = exit_for_severity(done.findings.worst(), is_strict);
+    let missing_owner = done.owner.map(|owner| Grant::Owner(owner, vec![dest.clone()]));
+    grants::report(&Vec::from_iter(missing_owner.into_iter().chain(done.missing_grant)), answer);
+    let verdict = &done.manifest.verdict;
     if verdict.lack().is_some() {
         let say = "do not start a server on these files alone: restore a backup of the whole data \
                    directory instead";
         answer.next.steps([Step::say(say)]);
     }
-    let nested = repeated_name(&restored.manifest, dest);
+    let nested = repeated_name(&done.manifest, dest);
     if let Some(name) = nested {
         note_nesting(arguments, name, answer);
-    } else if let Some(part) = Part::of(&restored.manifest) {
+    } else if let Some(part) = Part::of(&done.manifest) {
         note_part(session, arguments, &part, answer);
     }
     match dry_run {
         true => answer.next.push(session.context(path).without_dry_run()),
-        false if verdict.has_only_lack() || restored.manifest.is_files_only() => {}
+        false if verdict.has_only_lack() || done.manifest.is_files_only() => {}
         false if verdict.sound == Some(false) => {
             answer.next.push(verify_command(session, dest, &logs_in(session, dest)));
         }
@@ -173,7 +171,7 @@ fn restore_archive(
                    server and run";
         let command = [command_in_place(path, "NODE")].into_iter().chain(wal_flag);
         answer.next.steps([Step::both(say, Vec::from_iter(command).join(" ")).routine()]);
-        let layout = restored.manifest.layout.as_ref();
+        let layout = done.manifest.layout.as_ref();
         let server = layout.and_then(|layout| Owner::with_id(&layout.product));
         answer.next.steps(server.and_then(Owner::step_after_going_back).map(Step::say));
     }
@@ -181,14 +179,14 @@ fn restore_archive(
     if session.flags.output.is_json() {
         answer.next.steps([Step::say(archive::OLD_COPY)]);
     }
-    let has_named_groups = restored.manifest.groups.iter().any(|log| log.group.is_some());
-    if has_named_groups && new_id_by_format(&restored.manifest.format).is_some() {
+    let has_named_groups = done.manifest.groups.iter().any(|log| log.group.is_some());
+    if has_named_groups && new_id_by_format(&done.manifest.format).is_some() {
         answer.next.steps([Step::say(COMPARE_GROUPS)]);
     }
-    answer.result = Some(restored.result);
-    answer.findings = restored.findings;
+    answer.result = Some(done.result);
+    answer.findings = done.findings;
     let files = if dry_run { path } else { dest };
-    old_leader::report(old_leader::notes(session, files, &restored.manifest), answer);
+    old_leader::report(old_leader::notes(session, files, &done.manifest), answer);
     Ok(())
 }
 
@@ -277,7 +275,7 @@ fn note_part(
 fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> String) -> Vec<Step> {
     let fs = session.fs.as_ref();
     let mut archives = archives_in(fs, dir);
-    archives.order_by_cached_key(|path| fs.metadata(path).ok().map(|it| it.modified_unix_ns));
+    archives.sort_by_cached_key(|path| fs.metadata(path).ok().map(|it| it.modified_unix_ns));
     let described: Vec<_> =
         archives.iter().map(|path| (path.as_path(), Provenance::of_archive(fs, path))).collect();
     if let Some(steps) = newest_of_each_source(&described) {

@@ -1,6 +1,5 @@
 //! `runbook`: prints a cluster procedure as a script or a playbook. The printed scripts call this
-//! command again with `--part`, for the work on a node's files. The scripts of earlier releases call it
-//! with `--in-use`, `--strays` and `--placeholder`.
+//! command again with `--part`, for the work on a node's files.
 
 mod changes;
 mod checks;
@@ -51,8 +50,9 @@ pub struct Runbook {
     /// whether every node is a voter.
     #[arg(long)]
     pub rolling: bool,
-    /// Used by the generated scripts: list files in a node's log location that do not belong to the
-    /// node
+    /// List the files in a node's log location that do not belong to the node
+    // The runbooks of 0.3.0 first use this after they have stopped every node. A usage error would
+    // leave their cluster down.
     #[arg(long, hide = true, num_args = 3, value_names = ["LOG", "NEW_LOG", "OLD_LOG"])]
     pub strays: Vec<PathBuf>,
     /// For --part and --strays: the name of the log to keep

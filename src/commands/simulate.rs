@@ -24,8 +24,8 @@ use crate::event::{Event, Observer};
 use crate::model::{Durability, Severity};
 use crate::simulate::experiment::{Load, with_default_batch};
 use crate::simulate::{
-    self, Case, Cases, DiskModel, Engine, Flushing, Mode, Options, Order, Outcome, ShapeText,
-    Simulated, Simulation, StepList, TargetJob,
+    self, Case, Cases, DiskModel, Engine, Flushing, Mode, Options, Outcome, ShapeText, Simulated,
+    Simulation, StepList, Strategy, TargetJob,
 };
 use crate::store::Format;
 use crate::ui::errors;
@@ -35,7 +35,7 @@ use crate::ui::location;
 use crate::ui::opening::source_at;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
-use crate::ui::report::simulation::{Additions, Answer, Setting};
+use crate::ui::report::simulation::{Answer, Conclusions, Setting};
 use crate::ui::report::{Exit, Source, document, simulation, words};
 use crate::ui::session::{Session, write_out};
 use crate::ui::step::Step;
@@ -66,8 +66,8 @@ pub struct Simulate {
     pub durability: Vec<Option<Durability>>,
     /// Strategies to test, instead of both
     #[arg(long, value_name = "STRATEGY", value_delimiter = ',', help_heading = ADVANCED)]
-    #[arg(value_parser = one_of(&Order::ALL, Order::as_str))]
-    pub strategy: Vec<Order>,
+    #[arg(value_parser = one_of(&Strategy::ALL, Strategy::as_str))]
+    pub strategy: Vec<Strategy>,
     /// Flush policies to test: immediate, batch or batch:ENTRIES,MS
     ///
     /// `batch` is FastLog's default batch policy. Without this flag, the table shows immediate, and
@@ -195,7 +195,7 @@ pub struct Simulate {
 /// The result of a simulation, a replay or a run with `--process`.
 struct Done {
     simulated: Simulation,
-    additions: Additions,
+    conclusions: Conclusions,
     text: String,
 }
 
@@ -237,7 +237,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         };
         Ok((done, source))
     });
-    let (Done { simulated, additions, text }, source) = match done {
+    let (Done { simulated, conclusions, text }, source) = match done {
         Ok(done) => done,
         // Usage errors are reported on standard error only, never as JSON.
         Err(failure) if !is_json || failure.kind == Kind::Usage => return Err(failure),
@@ -254,7 +254,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     let worst = outcome.findings.iter().map(|finding| finding.severity).max();
     let exit = match (session.interruption.exit(), worst) {
         (Some(exit), _) => exit,
-        (None, _) if additions.has_violation() => Exit::Findings,
+        (None, _) if conclusions.has_violation() => Exit::Findings,
         (None, Some(Severity::Error)) if !setting.is_engine_of_store => Exit::Findings,
         (None, Some(Severity::Error | Severity::Warning)) if arguments.strict => Exit::Findings,
         (None, _) => Exit::Ok,
@@ -262,7 +262,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     let written = write_out(&match is_json {
         true => document(&simulation::envelope_with(
             &simulated,
-            additions,
+            conclusions,
             source,
             exit,
             session.elapsed_ms(),
@@ -339,7 +339,7 @@ fn fastlog_flag(arguments: &Simulate) -> Option<&'static str> {
     let flushings = arguments.flush.as_deref().unwrap_or_default();
     match arguments {
         Simulate { process: Some(_), .. } => Some("--process"),
-        given if given.strategy.contains(&Order::MemFirst) => Some("--strategy mem-first"),
+        given if given.strategy.contains(&Strategy::MemFirst) => Some("--strategy mem-first"),
         _ if flushings.iter().any(|it| *it != Flushing::Immediate) => Some("--flush batch"),
         _ => None,
     }
@@ -378,7 +378,7 @@ fn options_of(arguments: &Simulate) -> Options {
         if given.is_empty() { all.to_vec() } else { given.to_vec() }
     }
     let levels = or_all(&arguments.levels(), &Durability::ALL);
-    let orders = or_all(&arguments.strategy, &Order::ALL);
+    let orders = or_all(&arguments.strategy, &Strategy::ALL);
     let flushings = arguments.flush.as_deref().unwrap_or_default();
     let flushings = or_all(flushings, &[Flushing::Immediate, Flushing::SMALL_BATCH]);
     let options = Options {
@@ -499,12 +499,12 @@ fn simulate(
     let cases = if shows_cases(session, arguments) { Cases::Described } else { Cases::Counted };
     let mut after_mode = |_: &_| closed.set(prints_modes && reader_has_left(std::io::stdout()));
     let simulated =
-        simulate::simulate_with(options, &session.clock, &mut observer, &mut after_mode, cases);
+        simulate::simulate(options, &session.clock, &mut observer, &mut after_mode, cases);
     drop(watch);
     let (outcome, answer) = (&simulated.outcome, Answer::of(&simulated, setting));
     if let Some(target) = report {
         let command = session.context(target.path()).command_line();
-        session.write_file(target, &simulation::page_with(outcome, &answer, &command))?;
+        session.write_file(target, &simulation::page(outcome, &answer, &command))?;
     }
     let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
     if let Some(dir) = &arguments.keep {
@@ -524,8 +524,8 @@ fn simulate(
         text = text + "\n" + &simulation::details(options, outcome, session.out);
     }
     let experiment = setting.experiment.take();
-    let additions = Additions { answer: Some(answer), experiment, ..Additions::default() };
-    Ok(Done { simulated, additions, text })
+    let conclusions = Conclusions { answer: Some(answer), experiment, ..Conclusions::default() };
+    Ok(Done { simulated, conclusions, text })
 }
 
 /// Stops a simulation when nobody reads what it prints.
@@ -559,7 +559,7 @@ fn replay(session: &Session, arguments: &Simulate, options: &Options, case: &Cas
     let options = &Options { seed: case.seed, ..options.clone() };
     let found = match job {
         Some(job) => simulate::replay_job(options, job, case).map(|found| (found, Vec::new())),
-        None => simulate::replay_with_groups(options, case),
+        None => simulate::replay(options, case),
     };
     let (simulate::Found { replayed, findings, image, root }, replayed_groups) =
         found.map_err(errors::for_simulation)?;
@@ -574,10 +574,10 @@ fn replay(session: &Session, arguments: &Simulate, options: &Options, case: &Cas
             },
         )?;
     }
-    let text = simulation::replayed_with(&replayed, Some(&replayed_groups), &findings, session.out);
+    let text = simulation::replay_text(&replayed, Some(&replayed_groups), &findings, session.out);
     let outcome = Outcome { result: Simulated::of_case(options, replayed), findings };
-    let additions = Additions { replayed_groups, ..Additions::default() };
-    Ok(Done { simulated: outcome.into(), additions, text })
+    let conclusions = Conclusions { replayed_groups, ..Conclusions::default() };
+    Ok(Done { simulated: outcome.into(), conclusions, text })
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! `summary`: prints what `compare` and `recover` need to know of a node.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 
 use crate::compare::summary;
+use crate::fastlog::paths::absolute;
 use crate::ui::errors;
 use crate::ui::failure::{Kind, Result};
 use crate::ui::flags::{LiveArgs, StoreArgs};
@@ -37,7 +38,7 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
     let reached = session.reach(path, &options)?;
     let (host, home) = match reached.backup.clone().flatten() {
         Some(origin) => (origin.host, origin.path.into()),
-        None => (host_name(), absolute(session, path)?),
+        None => (host_name(), absolute(session.fs.as_ref(), path)),
     };
     let (host, now) = (
         arguments.host.clone().unwrap_or(host),
@@ -78,9 +79,4 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
         "the summary is complete, but the node has problems: {trouble}\nnext: {verify}\n"
     )));
     Ok(session.exit_after(written, Exit::Warnings))
-}
-
-fn absolute(session: &Session, path: &Path) -> Result<PathBuf> {
-    let absolute = std::path::absolute(path).map_err(session.io_failure("resolve", path))?;
-    Ok(absolute.components().collect())
 }

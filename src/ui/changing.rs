@@ -10,14 +10,15 @@ use crate::change::{
     Change, Changed, Effect, Error, Fingerprint, Installation, Lease, Lineage, Node, Origin, REVERT,
 };
 use crate::event::{Observer, Unobserved};
+use crate::fastlog::paths::absolute;
 use crate::gate::{self, Forgone, Gate, Judged};
 use crate::model::change::Losses;
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::{Code, Finding, Findings, Severity};
 use crate::store::OpenOptions;
+use crate::store::StoreError;
 use crate::store::journal::Status;
 use crate::store::redb::described::LogLayout;
 use crate::store::servers::usual_place_of_log;
-use crate::store::{RedbSchema, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::KnownArgs;
 use crate::ui::pipe::is_piped;
@@ -156,14 +157,14 @@ impl Session {
             .flags
             .wal_dir
             .iter()
-            .map(|dir| format!(" --wal-dir {}", quoted_path(&absolute(dir))));
+            .map(|dir| format!(" --wal-dir {}", quoted_path(&absolute(&OsFs, dir))));
         let schema = self.flags.redb.schema();
         let redb = match LogLayout::file_in(&schema) {
             Some(file) => {
-                let others = RedbSchema { schema: None, ..schema };
+                let others = schema.without_schema();
                 format!(
                     " --redb-layout {}{}",
-                    quoted_path(&absolute(file.as_ref())),
+                    quoted_path(&absolute(&OsFs, file.as_ref())),
                     redb_flags(&others)
                 )
             }
@@ -201,15 +202,12 @@ pub fn command_to_apply_later(
     else {
         return location::command("verify", node, "");
     };
-    let wal_flag = wal_dir.map(|(dir, _)| format!(" --wal-dir {}", quoted_path(&absolute(&dir))));
+    let wal_flag =
+        wal_dir.map(|(dir, _)| format!(" --wal-dir {}", quoted_path(&absolute(&OsFs, &dir))));
     Installation::of(result).command(node, fingerprint)
         + &wal_flag.unwrap_or_default()
         + &location::redb_flags()
         + &consent_flag(consent)
-}
-
-fn absolute(path: &Path) -> PathBuf {
-    std::path::absolute(path).unwrap_or(path.to_owned())
 }
 
 /// The flag that allows `losses`, with a leading space. Empty if there are none.
@@ -423,7 +421,7 @@ impl InPlace<'_> {
         request.open = session.open_options();
         let report = request.run(&session.fs, &session.clock, checked, &mut session.watch());
         let is_stray =
-            |it: &Finding| it.code == Rule::STRAY_FILES && it.severity == Severity::Warning;
+            |it: &Finding| it.code == Code::STRAY_FILES && it.severity == Severity::Warning;
         let may_have_several_logs = report.findings.iter().any(is_stray)
             || matches!(&report.problem, Some(verify::Problem::Store(it)) if !it.candidates().is_empty());
         let worst_log = if may_have_several_logs { self.worst_log_in(checked) } else { None };
@@ -587,7 +585,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
     let message = format!("{}: {error}", words::path(&context.path));
     let refused = || Failure::new(Kind::Refused, &message);
     let verify = || Step::both("to check the current state of the node", context.on_path("verify"));
-    let ways_out = || {
+    let next_steps = || {
         [
             Step::both(
                 "to finish the interrupted change",
@@ -640,7 +638,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
             .hint("wait until the other raftlog process has finished"),
         Error::Opened(..) => Failure::new(Kind::Locked, message)
             .hint("stop the server, and prevent its service manager from restarting it"),
-        Error::OtherUnfinished { .. } => refused().hints(ways_out()),
+        Error::OtherUnfinished { .. } => refused().hints(next_steps()),
         Error::NodeDiffers => refused()
             .hint(
                 "installing this result could lose later writes and votes. If the node still needs \
@@ -678,7 +676,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
             let kind = if cause.kind == Kind::NoSpace { Kind::NoSpace } else { Kind::Io };
             let failure = Failure::new(kind, message)
                 .hint("fix the cause first, and do not move any files manually")
-                .hints(ways_out());
+                .hints(next_steps());
             Box::new(Failure { causes: cause.causes, ..*failure })
         }
         Error::Unfit(..) => {

@@ -4,7 +4,6 @@
 use std::path::{Path, PathBuf};
 
 use crate::backup::{begins_as_backup, is_named_as_tar};
-use crate::model::Order;
 use crate::store::{unused_name, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
@@ -63,7 +62,7 @@ pub fn archives_in(fs: &dyn Fs, dir: &Path) -> Vec<PathBuf> {
             && !is_unfinished(path)
             && (is_named_as_tar(path) || begins_as_backup(fs, path))
     });
-    paths.order();
+    paths.sort();
     paths
 }
 

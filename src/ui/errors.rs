@@ -13,9 +13,9 @@ use crate::backup::{self, Foreign};
 use crate::compare::summary::Summary;
 use crate::migrate::{self, ACCEPTABLE};
 use crate::model::remedy::Remedy;
-use crate::model::{Code, FaultKind, Finding, Findings, GroupId, IoError};
+use crate::model::{FaultKind, Finding, Findings, GroupId, IoError};
 use crate::store::detect::Packing;
-use crate::store::open::{Cause, recognise};
+use crate::store::open::recognise;
 use crate::store::redb::{SignOfNoGroup, possible_logs};
 use crate::store::servers;
 use crate::store::target::{CHANGES_FOLDER, INSIDE, partial_of};
@@ -231,21 +231,18 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
     let found = context.found.clone().or_else(|| is_unadvised.then(on_the_side).flatten());
     let whole = error.about(context.fs.as_ref(), &context.path, found);
     let found = whole.description().cloned();
+    let advice = whole.advice().cloned();
     let search = whole.remains.and_then(|remains| remains.1.remains?.search);
-    let (error, advice) = match *whole.cause {
-        Cause::Damage(finding) => return for_finding(finding, context),
-        Cause::Hidden(finding, seen) => {
-            let mut failure = for_finding(finding, context);
-            failure.seen = at_most_twenty(seen);
-            failure.hints.splice(..0, with_each_table(&context.path, context));
-            return failure;
-        }
-        Cause::Other(error, advice) => (error, advice),
-        other => return Failure::new(Kind::Internal, OpenError::from(other).to_string()),
-    };
+    let error = *whole.error;
     match error {
         StoreError::Io(error) => for_io(&error, context),
-        StoreError::Fault(_) | StoreError::Hidden { .. } => for_store(error, context),
+        StoreError::Fault(finding) => for_finding(*finding, context),
+        StoreError::Hidden { fault, seen } => {
+            let mut failure = for_finding(*fault, context);
+            failure.seen = at_most_twenty(seen);
+            failure.hints.splice(..0, with_each_table(&context.path, context));
+            failure
+        }
         StoreError::Stopped => Failure::cancelled(context.signal_exit),
         StoreError::Locked { ref path, .. }
             if path.extension().is_some_and(|end| end == "partial") =>
@@ -263,7 +260,7 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
             // Every renamed segment must get its name back, so all are listed.
             let lists_all = advice
                 .as_ref()
-                .is_some_and(|it| it.remedy.clone().released() == Remedy::RenameSegments);
+                .is_some_and(|advice| advice.remedy.name() == Remedy::RenameSegments.name());
             failure.seen = if lists_all { seen } else { at_most_twenty(seen) };
             failure.advice = advice;
             let Some((elsewhere, steps)) = search else {
@@ -272,11 +269,11 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
             failure.seen.push(elsewhere.to_owned());
             failure.hints(remedy::steps_of(&steps, &context.path))
         }
-        StoreError::Unsupported { path, what, way_out } => {
+        StoreError::Unsupported { path, what, next_step } => {
             let steps = advice.map(|advice| remedy::in_words(&advice).steps).unwrap_or_default();
             let command = steps.into_iter().find_map(|step| step.command);
             Failure::new(Kind::Unsupported, message(&path, &what))
-                .hints([Step { command, ..Step::say(way_out) }])
+                .hints([Step { command, ..Step::say(next_step) }])
                 .hints(instead_of_follow(found.as_ref(), context))
         }
         StoreError::Ambiguous { path, what, candidates, by } => {
@@ -300,8 +297,8 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
                 }
             }
         }
-        StoreError::Refused { path, what, way_out } => {
-            Failure::new(Kind::Refused, message(&path, &what)).hint(way_out)
+        StoreError::Refused { path, what, next_step } => {
+            Failure::new(Kind::Refused, message(&path, &what)).hint(next_step)
         }
     }
 }
@@ -729,7 +726,7 @@ fn no_space(message: String, target: &Path) -> Box<Failure> {
 /// no errors, or if any error cannot be overridden.
 fn acceptable_codes(findings: &Findings) -> Option<String> {
     let mut codes: Vec<&str> = Vec::new();
-    for code in findings.iter().filter(|it| it.is_error()).map(|it| Code::from(it.code)) {
+    for code in findings.iter().filter(|it| it.is_error()).map(|it| it.code) {
         if !ACCEPTABLE.contains(&code) {
             return None;
         }

@@ -136,7 +136,7 @@ impl Failure {
 
     /// Whether a node cannot be read only until its interrupted change is finished.
     pub fn is_unfinished_change(&self) -> bool {
-        self.finding.as_ref().is_some_and(|it| it.code == crate::model::Rule::UNFINISHED_CHANGE)
+        self.finding.as_ref().is_some_and(|it| it.code == crate::model::Code::UNFINISHED_CHANGE)
     }
 
     /// The findings, including the one that the message is about.

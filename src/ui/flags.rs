@@ -220,7 +220,8 @@ impl RedbArgs {
     pub fn schema(&self) -> RedbSchema {
         let given = self.clone();
         RedbSchema {
-            schema: given.redb_layout.map_or(given.redb_schema, |layout| layout.schema),
+            schema: given.redb_schema,
+            layout: given.redb_layout.and_then(|options| options.layout),
             logs_table: given.redb_logs_table,
             conf_table: given.redb_conf_table,
             codec: given.redb_codec,

@@ -10,7 +10,6 @@ use serde::Serialize;
 use crate::archive::FileReader;
 use crate::compare::nodes::{ClusterStatus, Compared, Untold, UntoldKind};
 use crate::compare::summary::{BYTES_MAX, NoSummary, Summary};
-use crate::model::Order;
 use crate::store::embedded::records_only_tables;
 use crate::store::{OpenStore, Owner};
 use crate::ui::failure::{Failure, Kind, Result};
@@ -148,7 +147,7 @@ impl<T> Located<T> {
             format!("{}{at}{caveat}", home.sentence())
         });
         let mut untold: Vec<&Untold> = self.cannot_tell.iter().collect();
-        untold.order_by_key(|one| one.kind == UntoldKind::Contents);
+        untold.sort_by_key(|one| one.kind == UntoldKind::Contents);
         let lines = untold.iter().take(SHOWN).map(|Untold { kind, entries, nodes: [a, b], .. }| match kind {
             UntoldKind::Contents => format!(
                 "the summaries do not show whether {a} and {b} have the same contents in {}; the \

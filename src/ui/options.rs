@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::assess::{Assessment, Fix, Kind, Means, Need, Rebuild, Request};
-use crate::model::Rule;
+use crate::model::Code;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Rejoin, Remedy};
 use crate::repair::{Unused, UnusedKind};
@@ -423,7 +423,7 @@ impl<'o> Options<'o> {
     /// A healthy node needs no step.
     fn starting(self, fix: &Fix) -> Vec<Step> {
         let findings = &self.assessment.report.findings;
-        if findings.iter().any(|it| it.is_error() && it.code == Rule::BROKEN_SNAPSHOT) {
+        if findings.iter().any(|it| it.is_error() && it.code == Code::BROKEN_SNAPSHOT) {
             return vec![
                 remedy::backup_step(self.path),
                 Step::say(

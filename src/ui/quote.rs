@@ -47,10 +47,9 @@ pub const REDB_FLAGS: [&str; 7] = [
 pub fn redb_flags(schema: &RedbSchema) -> String {
     let codec = schema.codec.map(|codec| codec.as_str().to_owned());
     // A layout that a log records is in no file, so no flag can name it.
-    let name = schema.schema.clone().filter(|_| !LogLayout::is_in(schema));
     let values = [
         &LogLayout::file_in(schema),
-        &name,
+        &schema.schema,
         &schema.logs_table,
         &schema.conf_table,
         &codec,

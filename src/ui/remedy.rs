@@ -13,8 +13,8 @@ use crate::model::remedy::{
 };
 use crate::model::{FaultKind, Findings, LogIndex};
 use crate::store::servers::libraries::NewId;
-use crate::store::servers::steps_to_rejoin;
-use crate::store::{Recognised, procedure_of, unused_name};
+use crate::store::servers::{procedure_of, steps_to_rejoin};
+use crate::store::{Recognised, unused_name};
 use crate::ui::changing::{command_to_apply_later, consent_flag};
 use crate::ui::deleted_files::steps_for_deleted_log;
 use crate::ui::flags::time_form_word;
@@ -24,8 +24,10 @@ use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 use crate::vfs::parent_of;
 
-/// The last resort, in short.
-pub use crate::store::NO_LOG_LEFT;
+/// What to do if no part of a log is usable. Restoring a backup is safe only for a sole voter. In a
+/// cluster, a restored node would have forgotten newer entries and votes.
+pub const NO_LOG_LEFT: &str = "restore a backup if this is the sole voter, or let the node rejoin \
+    the cluster as a new member when the other nodes have a leader";
 
 const NOT_A_COPY: &str = "If that log is an outdated copy, do not start a cluster member with it";
 const BACKUP_LOSES: &str =
@@ -127,7 +129,7 @@ fn said<S: AsRef<str>>(sentences: &[S]) -> Vec<Step> {
 pub fn in_words(advice: &Advice) -> WordedRemedy {
     let words = words_for(advice);
     WordedRemedy {
-        name: procedure_of(&advice.remedy).as_ref().unwrap_or(&advice.remedy).name(),
+        name: advice.remedy.name(),
         loses: advice.remedy.loses().as_str(),
         lost: advice.lost.iter().filter_map(LostEntries::of).collect(),
         steps: words.all_steps(&advice.subject),

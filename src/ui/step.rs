@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Findings, Order, Rule};
+use crate::model::{Code, Findings};
 use crate::ui::report::findings::{codes_to_explain, explain_command};
 use crate::ui::report::{Paint, words};
 
@@ -26,7 +26,7 @@ pub struct Step {
     pub is_routine: bool,
     /// The code that its command explains.
     #[serde(skip)]
-    pub explained_code: Option<Rule>,
+    pub explained_code: Option<Code>,
 }
 
 /// How prominent a step is in text. JSON has all steps, in their given order.
@@ -141,7 +141,7 @@ pub fn shown(steps: &[Step], has_problem: bool, paint: Paint) -> Vec<Step> {
     /// A view of the damage, and the explanation of its code.
     const REFERENCES_MAX: usize = 2;
     let mut steps = steps.to_vec();
-    steps.order_by_key(|step| step.rank);
+    steps.sort_by_key(|step| step.rank);
     if !paint.is_brief {
         return steps;
     }
@@ -192,7 +192,7 @@ impl Next {
     /// The steps to print below `report`. Each report has its own rules for hiding findings, and its
     /// reader needs no explanation of a code that it does not show.
     pub fn below(&self, report: &str) -> Vec<Step> {
-        let is_printed = |code: Rule| report.contains(&code.to_string());
+        let is_printed = |code: Code| report.contains(&code.to_string());
         self.0.iter().filter(|step| step.explained_code.is_none_or(is_printed)).cloned().collect()
     }
 

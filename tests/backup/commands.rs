@@ -445,7 +445,7 @@ fn backing_up_an_unreadable_store_does_not_hold_a_descriptor_per_file() {
 #[test]
 fn each_directory_store_reports_the_one_file_that_its_server_locks() {
     use crate::support::{etcd, raft_engine, raft_wal};
-    use raftlog::store::{Detected, OpenOptions, detect::detect};
+    use raftlog::store::{Found, OpenOptions, open::recognise};
 
     let dir = tempfile::tempdir().unwrap();
     let segments = etcd::wal(etcd::WRITTEN_BY_WAL_PACKAGE);
@@ -458,7 +458,7 @@ fn each_directory_store_reports_the_one_file_that_its_server_locks() {
         (raft_wal::unpacked(&raft_wal::TWO_SEGMENTS, dir.path()), "wal-meta.db"),
         (segments, newest.as_str()),
     ] {
-        let Ok(Detected::Store(found)) = detect(&fs, &store, &OpenOptions::default()) else {
+        let Ok(Found::Store(found)) = recognise(&fs, &store, &OpenOptions::default()) else {
             panic!("{} is not recognised", store.display());
         };
         assert_eq!(found.lock_files(), [found.store.join(name)]);

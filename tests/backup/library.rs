@@ -12,8 +12,8 @@ use std::time::{Duration, SystemTime};
 
 use raftlog::archive::Sha;
 use raftlog::backup::{
-    self, Backup, BackupOptions, Compression, Destination, Error, RestoreOptions, Restored, Source,
-    Verdict,
+    self, BackupOptions, Compression, Destination, Error, Packed, Request, RestoreOptions,
+    Restored, Source, Stop, Verdict,
 };
 use raftlog::event::{Event, Observer, Phase, Unobserved};
 use raftlog::model::{Code, Findings, Severity};
@@ -37,7 +37,7 @@ fn options() -> BackupOptions {
     }
 }
 
-fn back_up(path: &Path, archive: &Path) -> Result<Backup, Error> {
+fn back_up(path: &Path, archive: &Path) -> Result<Packed, Error> {
     back_up_with(path, Destination::File(archive.to_owned()), &options(), &mut Unobserved)
 }
 
@@ -46,11 +46,27 @@ fn back_up_with(
     destination: Destination<'_>,
     options: &BackupOptions,
     observer: &mut dyn Observer,
-) -> Result<Backup, Error> {
-    let mut judge = |_: &raftlog::store::Opened, _: &mut dyn Observer| {
-        ControlFlow::Continue(Verdict::of(Level::Full, &Findings::default()))
-    };
-    backup::backup(&os(), &OsClock, path, destination, options, &mut judge, observer)
+) -> Result<Packed, Error> {
+    let mut judge = || Verdict::of(Level::Full, &Findings::default());
+    back_up_judged(path, destination, options, &mut judge, observer)
+}
+
+/// A backup whose verdict comes from `judge`, which is called while the source is locked.
+fn back_up_judged(
+    path: &Path,
+    destination: Destination<'_>,
+    options: &BackupOptions,
+    judge: &mut dyn FnMut() -> Verdict,
+    observer: &mut dyn Observer,
+) -> Result<Packed, Error> {
+    let mut examiner = |opened, _: &mut dyn Observer| ControlFlow::Continue((opened, judge()));
+    let request = Request::new(options.clone());
+    let packed = request.run_with(&os(), &OsClock, path, destination, &mut examiner, observer);
+    packed.map_err(|stop| match stop {
+        Stop::Source(error) => Error::Store(error.into()),
+        Stop::Backup(error) => error,
+        other => panic!("{other}"),
+    })
 }
 
 fn restore(archive: &Path, target: &Path) -> Result<Restored, Error> {
@@ -285,17 +301,15 @@ fn verifying_an_archive_returns_the_recorded_verdict() {
     let dir = tempfile::tempdir().unwrap();
     let archive = dir.path().join("a.tar.gz");
     let mut findings = Findings::default();
-    findings.add(raftlog::model::Fault::new(
+    findings.push(raftlog::model::Finding::new(
         Code::R102,
         raftlog::model::FaultKind::Note { found: "term 3 after term 4".to_owned() },
     ));
     let verdict = Verdict::of(Level::Full, &findings);
-    let mut judge =
-        |_: &raftlog::store::Opened, _: &mut dyn Observer| ControlFlow::Continue(verdict.clone());
+    let mut judge = || verdict.clone();
     let store = support::redb("redb-basic", "synth");
     let destination = Destination::File(archive.clone());
-    backup::backup(&os(), &OsClock, &store, destination, &options(), &mut judge, &mut Unobserved)
-        .unwrap();
+    back_up_judged(&store, destination, &options(), &mut judge, &mut Unobserved).unwrap();
     for level in [Level::Quick, Level::Full] {
         let checked = backup::verify(&os(), &archive, level, &mut Unobserved).unwrap();
         assert_eq!(checked.findings.total(), 0);
@@ -335,8 +349,8 @@ fn links_and_pipes_are_reported_and_not_packed() {
     let done = back_up(&data, &archive).unwrap();
     let named: Vec<(Code, Severity, String)> = done
         .findings
-        .kept()
-        .map(|fault| (fault.code, fault.severity, fault.kind.to_string()))
+        .iter()
+        .map(|fault| (fault.code, fault.severity, fault.facts.to_string()))
         .collect();
     assert_eq!(named.len(), 2, "{named:?}");
     let kinds: Vec<_> = named.iter().map(|found| (found.0, found.1)).collect();
@@ -655,13 +669,12 @@ fn a_second_store_that_does_not_open_is_locked_during_the_backup() {
         fs::write(path, bytes).unwrap();
     }
     let mut is_locked = false;
-    let mut judge = |_: &raftlog::store::Opened, _: &mut dyn Observer| {
+    let mut judge = || {
         is_locked = os().lock(&cut, raftlog::vfs::LockMode::Exclusive).is_err();
-        ControlFlow::Continue(Verdict::of(Level::Full, &Findings::default()))
+        Verdict::of(Level::Full, &Findings::default())
     };
     let (node, archive) = (dir.path().join("node"), Destination::File(dir.path().join("a.tgz")));
-    backup::backup(&os(), &OsClock, &node, archive, &options(), &mut judge, &mut Unobserved)
-        .unwrap();
+    back_up_judged(&node, archive, &options(), &mut judge, &mut Unobserved).unwrap();
     assert!(is_locked);
 }
 
@@ -688,7 +701,7 @@ fn reading_empty_archive_members_can_be_stopped() {
     archive.finish().unwrap();
     let checked = backup::verify(&os(), &path, Level::Full, &mut StopIn(Phase::Verifying));
     assert!(matches!(checked, Err(Error::Cancelled)), "{checked:?}");
-    let unpacked = backup::unpacked_observed(&os(), &path, &mut StopIn(Phase::Reading));
+    let unpacked = backup::unpacked(&os(), &path, &mut StopIn(Phase::Reading));
     assert!(matches!(unpacked, Err(Error::Cancelled)));
 }
 

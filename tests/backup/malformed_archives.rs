@@ -174,7 +174,7 @@ fn expect_refusal(bytes: &[u8]) -> (Code, Severity, String) {
     let path = dir.path().join("a.tar.gz");
     fs::write(&path, bytes).unwrap();
     let found = verify(&path, Level::Full);
-    let fault = found.findings.kept().next().expect("a finding").clone();
+    let fault = found.findings.iter().next().expect("a finding").clone();
     assert!(fault.place.is_some(), "{fault}");
     let sources = [
         Source::File(path.clone()),
@@ -190,7 +190,7 @@ fn expect_refusal(bytes: &[u8]) -> (Code, Severity, String) {
         )
         .expect_err("refused");
         let Error::Damaged { findings, .. } = error else { panic!("{error}") };
-        let restore_fault = findings.kept().next().unwrap();
+        let restore_fault = findings.iter().next().unwrap();
         // The sum of the sizes in the manifest can only be checked against the size of the archive
         // if the archive is a file. When the same archive is read from a stream, it is refused for
         // a different reason.
@@ -202,7 +202,7 @@ fn expect_refusal(bytes: &[u8]) -> (Code, Severity, String) {
         }
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "nothing is left behind");
     }
-    let text = format!("{fault}; expected {}", fault.kind.expected().unwrap_or_default());
+    let text = format!("{fault}; expected {}", fault.facts.expected().unwrap_or_default());
     (fault.code, fault.severity, text)
 }
 
@@ -459,7 +459,7 @@ fn restore_writes_only_what_the_manifest_lists() {
     let found = fs::metadata(target.join("a")).unwrap();
     assert_eq!((found.mode() & 0o7777, found.mtime()), (0o644, MTIME as i64));
     assert_eq!(support::names_in(&target), ["a", "b"]);
-    let found = restored.findings.kept().next().unwrap();
+    let found = restored.findings.iter().next().unwrap();
     assert_eq!((found.code, found.severity), (Code::R117, Severity::Info));
 }
 
@@ -602,7 +602,7 @@ fn findings_in(bytes: &[u8]) -> Vec<(Code, Severity)> {
     let options = RestoreOptions::default();
     backup::restore(&os(), source, &target, options, &mut Unobserved).unwrap();
     assert_eq!(fs::read(target.join("a")).unwrap(), b"first");
-    found.kept().map(|fault| (fault.code, fault.severity)).collect()
+    found.iter().map(|fault| (fault.code, fault.severity)).collect()
 }
 
 #[test]

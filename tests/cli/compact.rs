@@ -408,18 +408,3 @@ fn swapping_the_old_and_new_files_is_synced() {
         "{calls:#?}"
     );
 }
-
-/// The command no longer uses this type, but programs on the library may.
-#[test]
-fn the_released_swap_of_the_library_is_synced() {
-    use raftlog::vfs::sim::{Operation, Profile, SimFs};
-    use raftlog::vfs::{OpenMode, Vfs};
-    let (fs, log) = (SimFs::new(Profile::StrictPosix), Path::new("/raft.db"));
-    fs.set_exchange(true);
-    fs.open(log, OpenMode::CreateNew).expect("log");
-    let in_place = raftlog::compact::InPlace::new(&fs, log).expect("free names");
-    fs.open(&in_place.old, OpenMode::CreateNew).expect("copy");
-    fs.start_trace();
-    in_place.swap(&fs).expect("swapped");
-    assert!(matches!(fs.take_trace().pop().expect("a call").operation, Operation::SyncDir));
-}

@@ -293,7 +293,7 @@ fn every_target_of_the_vocabulary_exists() {
 }
 
 #[test]
-fn the_way_back_to_redb_says_what_its_schema_means() {
+fn the_rollback_to_redb_says_what_its_schema_means() {
     let case = Case::of("redb-home-made");
     case.says("migrate msgpack-go.redb a --to fastlog", 0, &[]);
     case.says("migrate a b.redb --to redb -v", 0, &["schema raft-log: ", "Log in msgpack"]);

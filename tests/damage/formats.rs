@@ -3,6 +3,7 @@
 //! selects the cases in which entries may be added or changed undetected, and `may_lose` those in
 //! which they may be lost undetected.
 
+use crate::damage::errors_with;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -195,7 +196,7 @@ const RAFT_WAL: FormatRules = FormatRules {
         if damage.kind == Kind::Cut && is_newest(case) {
             // hashicorp/raft-wal always allocates the whole segment, so a shorter file was copied
             // incompletely.
-            assert!(findings.errors_of(MISSING_FILES) == findings.errors(), "{description}");
+            assert!(errors_with(findings, MISSING_FILES) == findings.errors(), "{description}");
         }
         // A batch that is followed by two complete batches cannot be an interrupted write.
         let complete_end = ends.len().checked_sub(3).map_or(0, |at| ends[at]);

@@ -1,6 +1,7 @@
 //! Tests with targeted damage that is specific to one format, such as forged pages or swapped
 //! segments.
 
+use crate::damage::errors_with;
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -260,7 +261,7 @@ fn missing_swapped_duplicated_or_renamed_etcd_segments_break_the_chain() {
     let restore = || (0..files.len()).for_each(|at| write(&path(at), at));
     let count_errors = || {
         let findings = read_log(&log).findings;
-        [DAMAGE, MISSING_FILES].map(|code| findings.errors_of(code))
+        [DAMAGE, MISSING_FILES].map(|code| errors_with(&findings, code))
     };
     fs::remove_file(path(1)).expect("removed");
     assert_eq!(
@@ -305,9 +306,9 @@ fn an_etcd_segment_from_another_cluster_is_not_part_of_the_log() {
     let second = log.join("0000000000000001-000000000000001d.wal");
     fs::write(second, &other[0].1).expect("written");
     let findings = read_log(&log).findings;
-    let messages: Vec<String> = findings.kept().map(ToString::to_string).collect();
+    let messages: Vec<String> = findings.iter().map(ToString::to_string).collect();
     assert!(messages.len() == 1 && messages[0].contains("another cluster"), "{messages:?}");
-    assert_eq!(findings.errors_of(DAMAGE), 0, "{messages:?}");
+    assert_eq!(errors_with(&findings, DAMAGE), 0, "{messages:?}");
 }
 
 #[test]

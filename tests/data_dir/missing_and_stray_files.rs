@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use raftlog::store::open::open_watched;
 use raftlog::store::{OpenOptions, StoreError};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
@@ -146,8 +145,9 @@ fn a_signal_interrupts_the_check_for_a_newer_log() {
     fs::copy(&log, log.with_extension("db.old")).expect("a copy");
     let vfs: Arc<dyn Fs> = Arc::new(OsFs);
     let mut stop = |_| ControlFlow::Break(());
-    let opened = open_watched(&vfs, &OsClock, &dir, &OpenOptions::default(), &mut stop);
-    assert!(matches!(opened, Err(StoreError::Stopped)));
+    let opened =
+        raftlog::store::OpenStore::open(&vfs, &OsClock, &dir, &OpenOptions::default(), &mut stop);
+    assert!(matches!(opened.map_err(StoreError::from), Err(StoreError::Stopped)));
 }
 
 #[test]

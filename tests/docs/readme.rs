@@ -10,7 +10,7 @@ use raftlog::fastlog::policy::{Ack, Flush, Loss, Promise, QUEUE_ENTRIES, Strateg
 use raftlog::model::Durability;
 use raftlog::report::Exit;
 use raftlog::store::open::{reads, target_profile};
-use raftlog::store::{Format, Product, SinkOptions};
+use raftlog::store::{Format, Owner, SinkOptions};
 
 use crate::support;
 use crate::support::{raftlog_path, result_of};
@@ -80,7 +80,7 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
+fn the_rollback_finishes_for_node_ids_that_raftlog_cannot_decode() {
     // The script of release 0.3.0 finds out that the log is of this kind from the text of the plan.
     let scripts = [page(TO_REDB), crate::runbook::released_script("to-redb")];
     for (script, name) in scripts.iter().flat_map(|it| [(it, "u128"), (it, "std-string")]) {
@@ -374,9 +374,9 @@ fn the_tables_of_exit_codes_and_snapshot_commands_are_complete() {
     }
     let backup = page("docs/backup.md");
     let (_, table) = backup.split_once("## While the server runs").expect("a section");
-    use Product::{Consul, Etcd, Nomad, OpenBao, Vault};
-    for product in [Consul, Nomad, Vault, OpenBao, Etcd] {
-        let command = product.snapshot_command().expect("a command");
+    for id in ["consul", "nomad", "vault", "openbao", "etcd"] {
+        let server = Owner::with_id(id).expect("a server");
+        let command = server.operation.snapshot_command.expect("a command");
         assert!(table.contains(&format!("`{command}`")), "docs/backup.md: {command}");
     }
 }

@@ -51,13 +51,13 @@ def after_failure(rescue: Rescue, old: list[str], new: list[str], configure: Cal
     # more, raftlog cannot tell that write from a successful start on that log.
     meta = rescue.data / "raft/wal/wal-meta.db"
     may_have_run = meta.exists() and not is_marker(meta) and meta.parent.with_name("raft.db").exists()
-    for way_out, keys in [(["repair", "--in-place"], new), (["revert"], old)]:
+    for next_step, keys in [(["repair", "--in-place"], new), (["revert"], old)]:
         load(rescue, "failed")
-        if error := rescue.ask(*way_out).get("error"):
-            if may_have_run and way_out == ["revert"] and error["kind"] in ("refused", "loss"):
+        if error := rescue.ask(*next_step).get("error"):
+            if may_have_run and next_step == ["revert"] and error["kind"] in ("refused", "loss"):
                 return "barred and finished, but not reverted"
-            raise Broken(f"{way_out[0]} fails after a failed start: {error['message']}")
-        configure(way_out[0] == "repair")
+            raise Broken(f"{next_step[0]} fails after a failed start: {error['message']}")
+        configure(next_step[0] == "repair")
         rescue.expect(keys)
     return "barred"
 
@@ -69,7 +69,7 @@ def after_start(rescue: Rescue, old: list[str], new: list[str]) -> str:
     if (served := rescue.served()) not in (old, new):
         raise Broken(f"the server starts with {len(served)} writes, not {len(old)} or {len(new)}")
     cluster.kill()
-    errors = [rescue.ask(*way_out)["error"] for way_out in (["repair", "--in-place"], ["revert"])]
+    errors = [rescue.ask(*next_step)["error"] for next_step in (["repair", "--in-place"], ["revert"])]
     if is_unfinished(rescue.ask("verify")):
         raise Broken(f"the change can be neither finished nor reverted: {errors}")
     rescue.start()

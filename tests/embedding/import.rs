@@ -132,7 +132,7 @@ fn the_state_machine_leaves_the_shared_file_and_joins_it_again() {
 }
 
 #[test]
-fn a_file_without_the_state_machine_is_taken_neither_by_the_import_nor_by_the_way_back() {
+fn a_file_without_the_state_machine_is_taken_neither_by_the_import_nor_by_the_rollback() {
     let nodes = unpacked("1-shared-file");
     let dir = &nodes.path().join("n1");
     let split =

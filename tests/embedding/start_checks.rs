@@ -55,6 +55,34 @@ fn a_conversion_does_not_run_beside_its_redb_log_until_the_printed_step_is_done(
 }
 
 #[test]
+fn a_node_that_began_on_fastlog_does_not_run_beside_a_log_that_the_old_build_has_created() {
+    for log in ["born/log.redb.fastlog", "born/log.fastlog"] {
+        let case = on_redb();
+        lead(&mut block_on(builder(&case, log).open()).unwrap(), 2, 20);
+        drop(redb::Database::create(case.path("born/log.redb")).unwrap());
+        drop(block_on(builder(&case, log).open()).expect("a redb file without a log is harmless"));
+
+        case.run(0, "cp node/log.redb born");
+        assert_refused(builder(&case, log), "expected a placeholder");
+        case.raftlog(1, "verify born --before-start");
+        drop(block_on(builder(&case, log).beside(case.path("born/log.redb")).open()).unwrap());
+    }
+}
+
+#[test]
+fn a_mistyped_target_does_not_convert_the_redb_log_of_a_used_fastlog_again() {
+    let case = on_redb();
+    case.run(0, "mkdir trial && raftlog migrate node/log.redb trial/log --to fastlog");
+    lead(&mut block_on(builder(&case, "trial/log").open()).unwrap(), 2, 10);
+    let report = case.out("migrate trial/log --to fastlog --in-place --json");
+    assert!(report.contains("retire the redb file"), "{report}");
+
+    case.run(0, "mv trial/log node/log.redb.fastlog");
+    case.raftlog(12, "migrate node/log.redb log.redb.fastlog --to fastlog --in-place");
+    case.out("migrate node/log.redb --to fastlog --in-place");
+}
+
+#[test]
 fn a_trial_in_another_directory_opens_and_leaves_its_original_alone() {
     let case = on_redb();
     case.run(0, "cp node/log.redb before && mkdir trial");

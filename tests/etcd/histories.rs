@@ -233,7 +233,7 @@ fn a_segment_that_ends_inside_a_record_was_cut() {
 }
 
 #[test]
-fn every_way_back_ends_with_the_step_about_revisions() {
+fn every_rollback_ends_with_the_step_about_revisions() {
     let etcd = raftlog::store::Owner::with_id("etcd").unwrap();
     let step = etcd.step_after_going_back().unwrap();
     let last = |steps: &serde_json::Value| steps.as_array().unwrap().last().unwrap().clone();

@@ -9,8 +9,7 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use raftlog::fastlog::format::{GroupNo, SegmentNo};
 use raftlog::fastlog::{
-    AppliedAndSynced, Archive, ArchiveDir, ArchiveOptions, Batch, Error, FastLog, Options,
-    PurgedSegment, Stepping,
+    AppliedAndSynced, Archive, ArchiveDir, Batch, Error, FastLog, Options, PurgedSegment, Stepping,
 };
 use raftlog::model::{Entry, GroupId, IoError, LogId, LogIndex, SharedBytes, SnapshotNote, Term};
 use serde_json::json;
@@ -320,7 +319,7 @@ fn an_archive_that_fails_stops_neither_writers_nor_later_purges() {
     let dir = tempfile::tempdir().expect("a directory");
     let archive =
         Arc::new(RefusingArchive { refusals: Mutex::new(2), ..RefusingArchive::default() });
-    let options: ArchiveOptions = options().with_archive(archive.clone());
+    let options = options().with_archive(archive.clone());
     let log = Arc::new(options.on_disk(dir.path().join("log")).expect("opened"));
     archive.log.set(Arc::downgrade(&log)).expect("once");
     write(&log, 1..=60);

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use raftlog::model::GroupId;
-use raftlog::store::open::open;
 use raftlog::store::{Format, GroupedStore, LogSource, OpenOptions, StoreError};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};

@@ -58,7 +58,7 @@ fn has_copy(case: &str, disk: Disk) -> bool {
     }
     let store = FastLogStore::open(&fs, target_path())
         .unwrap_or_else(|error| panic!("{case}: the copy does not open: {error}"));
-    assert_eq!(store.opening_faults(), [], "{case}");
+    assert_eq!(store.opening_findings(), [], "{case}");
     let groups = store.groups().expect("read");
     assert_eq!(groups, [GroupId::Unnamed, GroupId::named("g")], "{case}");
     for group in groups {
@@ -123,7 +123,7 @@ fn read_with_archive(fs: &SimFs) -> Vec<Entry> {
     let is_live = false;
     let store = FastLogStore::open_with_archive(&fs, Path::new("/log"), is_live, &mut unwatched);
     let store = store.expect("opens");
-    let faults = store.opening_faults().iter();
+    let faults = store.opening_findings().into_iter();
     let errors: Vec<_> = faults.filter(|fault| fault.severity > Severity::Warning).collect();
     assert!(errors.is_empty(), "{errors:?}");
     let all = store.entries(&GroupId::Unnamed, IndexRange::ALL).expect("known");

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use raftlog::fastlog::policy::Strategy;
-use raftlog::fastlog::{Batch, ExtendedOptions, Options};
+use raftlog::fastlog::{Batch, Options};
 use raftlog::model::GroupId;
 
 use super::archive::{compact, entry, options, write};
@@ -49,7 +49,7 @@ fn logs_that_release_0_4_0_left_full_accept_entries_again() {
 fn a_segment_with_a_second_hard_link_is_not_reused() {
     let dir = tempfile::tempdir().expect("a directory");
     let (path, copy) = (dir.path().join("log"), dir.path().join("copy"));
-    let open = || ExtendedOptions::from(options()).on_disk(&path).expect("opened");
+    let open = || options().on_disk(&path).expect("opened");
     let log = open();
     write(&log, 1..=40);
     log.close().expect("closed");

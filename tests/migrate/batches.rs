@@ -6,7 +6,7 @@ use raftlog::fastlog::{self, Batch, FastLog};
 use raftlog::model::Durability;
 use raftlog::store::Located;
 use raftlog::store::ahead::Ahead;
-use raftlog::store::embedded::WayBack;
+use raftlog::store::embedded::Rollback;
 
 use super::*;
 use crate::support::{self, names_in};
@@ -62,7 +62,7 @@ fn in_the_logs_of_real_projects_and_in_their_rollbacks() {
         let target = dir.path().join("log");
         if Targets::default().migrate(&path, &target, &Options::to(Format::FastLog)).is_ok() {
             assert_same_items(
-                &WayBack::new(opened(&target).as_ref(), &SinkOptions::default()),
+                &Rollback::new(opened(&target).as_ref(), &SinkOptions::default()),
                 &name,
             );
             rollbacks += 1;

@@ -25,6 +25,7 @@ const ROLLBACK: &str = "migrate n --to redb --in-place --other-tables-from n/sta
 const FASTLOG: &str = "n/raft.redb.fastlog";
 
 static NODES: LazyLock<Vec<u8>> = LazyLock::new(|| decompressed("beside-redb-0.9.0.tar.xz"));
+static SPLIT: LazyLock<Vec<u8>> = LazyLock::new(|| decompressed("split-0.9.0.tar.xz"));
 
 /// Unpacks the node `name` as `n`.
 fn node(name: &str) -> Case {
@@ -224,7 +225,6 @@ fn a_copy_that_has_dropped_the_times_does_not_make_an_outdated_split_file_truste
 
 #[test]
 fn the_stamp_of_0_9_0_shows_which_file_was_written_whatever_the_times() {
-    static SPLIT: LazyLock<Vec<u8>> = LazyLock::new(|| decompressed("split-0.9.0.tar.xz"));
     for (used, touched) in [("n/state.redb", "n/raft.redb"), ("n/raft.redb", "n/state.redb")] {
         let case = Case::empty();
         unpack_folder(&SPLIT, "split", &case.path("n"));
@@ -236,6 +236,21 @@ fn the_stamp_of_0_9_0_shows_which_file_was_written_whatever_the_times() {
         }
         case.out(STEP_WITH_STATE);
         assert_eq!(keys_in(&case, "n/state.redb"), ["a", "b", "c"], "{used}");
+    }
+}
+
+#[test]
+fn the_members_that_a_state_machine_stores_for_each_group_move_with_it() {
+    let case = Case::empty();
+    unpack_folder(&SPLIT, "peers", &case.path("n"));
+    case.out(STEP_WITH_STATE);
+    let database = redb2::Database::open(case.path("n/state.redb")).unwrap();
+    let transaction = database.begin_read().unwrap();
+    for name in ["items_infoa", "items_infob"] {
+        let table = transaction.open_table(redb2::TableDefinition::<&str, &[u8]>::new(name));
+        let peers = table.unwrap().get("peers").unwrap().expect(name);
+        // A ConfState with the voter 1.
+        assert_eq!(peers.value(), [8, 1]);
     }
 }
 
@@ -318,6 +333,19 @@ fn of_two_votes_of_openraft_in_one_term_the_one_for_the_higher_node_is_kept() {
 }
 
 #[test]
+fn entries_that_the_old_build_has_committed_and_compacted_count_as_gained() {
+    // The redb log ended at entry 11, and the FastLog ends at 64.
+    let case = node("openraft");
+    let entry_20 = openraft::LogId::new(openraft::CommittedLeaderId::new(1, 1u64), 20);
+    put(&case, "n/log.redb", "meta", "last_purged", &Postcard::encode(&entry_20).unwrap());
+    // A start alone purges up to the snapshot of the state machine.
+    case.out(&format!("{STEP_WITH_STATE} --dry-run"));
+
+    put(&case, "n/log.redb", "meta", "committed", &Postcard::encode(&entry_20).unwrap());
+    refusal(&case, 12, STEP_WITH_STATE);
+}
+
+#[test]
 fn a_vote_stays_in_the_moved_file_if_no_election_has_shown_where_the_application_votes() {
     let case = node("same-vote");
     upgrade(&case, STEP_WITH_STATE, "n/raft.redb", FASTLOG);
@@ -362,7 +390,8 @@ fn damage_and_a_running_application_change_nothing() {
     let _state_machine = ServerLock::on(case.path("n/raft.redb"));
     case.raftlog(11, STEP_WITH_STATE);
     let case = node("compacted");
-    let _log = FastLog::on_disk(case.path(FASTLOG), &Options::default()).unwrap();
+    let options = Options::default().beside(case.path("n/raft.redb"));
+    let _log = options.on_disk(case.path(FASTLOG)).unwrap();
     case.raftlog(11, STEP);
 }
 

@@ -13,13 +13,14 @@ use std::cell::Cell;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use raftlog::event::Unobserved;
 use raftlog::migrate::{self, Options, Outcome, RealTargets, Source, TargetMaker};
 use raftlog::model::{
     AppendInstant, AppendTime, Entry, GroupId, HardState, IndexRange, LogIndex, LogState, Term,
     TimeForm, Zone,
 };
-use raftlog::store::open::{SinkOptions, create_sink, open};
+use raftlog::store::open::{SinkOptions, create_sink};
 use raftlog::store::target::{Sealed, Target};
 use raftlog::store::{Format, LogSink, OpenOptions, Profile, SpaceEstimator, Store, StoreError};
 use raftlog::vfs::Fs;

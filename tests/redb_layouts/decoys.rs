@@ -198,7 +198,7 @@ fn of_two_slots_the_one_with_the_higher_term_has_the_vote() {
 }
 
 #[test]
-fn the_way_back_refuses_a_layout_by_which_it_would_leave_an_old_term() {
+fn the_rollback_refuses_a_layout_by_which_it_would_leave_an_old_term() {
     let checksum = 0x9a7b_c3d1_u32.to_le_bytes().to_vec();
     let sealed = ("raft_meta", "sealed", [numbers(&[8, 1]), checksum].concat());
     let dir =

@@ -55,6 +55,9 @@ fn a_file_that_is_no_layout_is_refused_with_its_cause() {
         let (code, output) = migrate_with(dir.path(), contents.as_bytes());
         assert!(code == 2 && output.contains(cause), "{code}: {output}");
     }
+    let in_windows_1252 = [LAYOUT.as_bytes(), b"[[record]]\ntable = \"gr\xf6\xdfe\"\n"].concat();
+    let (code, output) = migrate_with(dir.path(), &in_windows_1252);
+    assert!(code == 2 && output.contains("another encoding"), "{code}: {output}");
 }
 
 #[test]

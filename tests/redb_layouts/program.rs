@@ -106,7 +106,7 @@ impl Node {
         expected.assert_same(&found);
     }
 
-    fn assert_way_back_is_refused(self) {
+    fn assert_rollback_is_refused(self) {
         self.log.close().unwrap();
         let command = ["migrate", FASTLOG, "back.redb", "--to", "redb"];
         let (code, out, err) = raftlog_in(self.dir.path(), &command);
@@ -153,7 +153,7 @@ fn a_length_follows_a_log_that_has_shrunk() {
 fn a_log_that_was_compacted_past_its_snapshot_does_not_go_back() {
     let mut node = Node::start("unixwal", "raft_log");
     node.compact(Batch::new());
-    node.assert_way_back_is_refused();
+    node.assert_rollback_is_refused();
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn types_of_the_program_and_a_record_of_the_last_log_id() {
 fn a_term_without_a_vote_does_not_go_back_into_a_record_that_needs_one() {
     let node = Node::start("platoon", "log");
     node.vote(NEW_TERM, None);
-    node.assert_way_back_is_refused();
+    node.assert_rollback_is_refused();
 }
 
 #[test]

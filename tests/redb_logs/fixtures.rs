@@ -6,13 +6,14 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use data_encoding::{BASE64, HEXLOWER};
-use raftlog::model::{AppendTime, Code, Entry, Fault, GroupId, IndexRange, LogIndex, Severity};
+use raftlog::model::{AppendTime, Code, Entry, Finding, GroupId, IndexRange, LogIndex, Severity};
 use raftlog::store::codec::encode;
-use raftlog::store::open::{create_sink, open};
+use raftlog::store::open::create_sink;
 use raftlog::store::target::Target;
 use raftlog::store::{
-    Checked, Format, Level, OpenOptions, Opened, RecordChecksum, RecordStatus, RedbFormat,
+    Checked, Format, Level, OpenOptions, OpenStore, RecordChecksum, RecordStatus, RedbFormat,
     SinkOptions, Store, StoreError,
 };
 use raftlog::vfs::Fs;
@@ -34,7 +35,7 @@ fn fs() -> Arc<dyn Fs> {
     Arc::new(OsFs)
 }
 
-fn open_file(path: &Path) -> Result<Opened, StoreError> {
+fn open_file(path: &Path) -> Result<OpenStore, StoreError> {
     open(&fs(), &OsClock, path, &OpenOptions::default())
 }
 
@@ -67,9 +68,9 @@ fn encoded(entry: &Entry) -> Vec<u8> {
 }
 
 /// Builds the dump line for an entry, with a `group` field if `has_group` is set.
-fn dump_line(entry: &Entry, group: &GroupId, faults: &[Fault], has_group: bool) -> Value {
+fn dump_line(entry: &Entry, group: &GroupId, faults: &[Finding], has_group: bool) -> Value {
     let wrong_index = faults.iter().find(|fault| fault.code == WRONG_INDEX);
-    let index = match wrong_index.and_then(|fault| fault.kind.found()) {
+    let index = match wrong_index.and_then(|fault| fault.facts.found()) {
         Some(found) => found.parse::<u64>().expect("an index"),
         None => entry.index.0,
     };
@@ -86,7 +87,7 @@ fn dump_line(entry: &Entry, group: &GroupId, faults: &[Fault], has_group: bool) 
         "appended_at_hex": appended_at_hex(entry),
     });
     let trailing = faults.iter().find(|fault| fault.code == TRAILING_BYTES);
-    if let Some(found) = trailing.and_then(|fault| fault.kind.found()) {
+    if let Some(found) = trailing.and_then(|fault| fault.facts.found()) {
         let count: u64 = found.split(' ').next().and_then(|n| n.parse().ok()).expect("a count");
         line["trailing_bytes"] = json!(count);
     }
@@ -266,7 +267,7 @@ fn a_copy_in_either_file_format_has_the_same_values_byte_for_byte() {
                     assert_eq!(state.hard, expected.hard, "{name}");
                 }
                 // Some fixtures have an impossible term, which is copied too.
-                let mut faults = check(copy.store.as_ref(), Level::Full).faults;
+                let mut faults = check(copy.store.as_ref(), Level::Full).findings;
                 faults.retain(|fault| fault.code != IMPOSSIBLE_VALUE);
                 assert!(faults.is_empty(), "{name}: {faults:?}");
                 assert_redb_reads_the_same(&path, copy.store.as_ref(), format, &name);
@@ -352,7 +353,7 @@ fn the_redb_crates_and_raftlog_read_the_same_rows() {
             let path = support::redb(archive, &name);
             let Ok(source) = open_file(&path) else { continue };
             let store = source.store.as_ref();
-            let faults = check(store, Level::Full).faults;
+            let faults = check(store, Level::Full).findings;
             // In `bad-entry`, redb also returns an entry that raftlog cannot decode.
             if faults.iter().any(|fault| fault.code == DAMAGED_DATABASE) || name == "bad-entry" {
                 continue;
@@ -378,8 +379,8 @@ fn faults_and_entries(path: &Path) -> (Vec<(Code, Severity)>, usize) {
         Err(other) => panic!("{}: {other}", path.display()),
     };
     let store = opened.store.as_ref();
-    let mut faults = check(store, Level::Full).faults;
-    assert!(store.opening_faults().iter().all(|fault| faults.contains(fault)));
+    let mut faults = check(store, Level::Full).findings;
+    assert!(store.opening_findings().iter().all(|fault| faults.contains(fault)));
     let mut sound_entries = 0;
     for group in store.groups().expect("groups") {
         for item in store.entries(&group, IndexRange::ALL).expect("entries") {
@@ -474,7 +475,7 @@ fn logical_faults_are_distinguished_from_damaged_pages() {
 #[test]
 fn the_message_mentions_the_damaged_transaction_and_the_older_one_that_is_used() {
     let opened = open_file(&support::redb("redb-damaged", "dmg-unclean-system")).expect("opens");
-    let [fault] = opened.store.opening_faults() else { panic!("one fault") };
+    let [fault] = &opened.store.opening_findings()[..] else { panic!("one fault") };
     let message = fault.to_string();
     for part in ["transaction 18 is damaged", "transaction 16 is used", "still has 60"] {
         assert!(message.contains(part), "{message}");
@@ -483,14 +484,14 @@ fn the_message_mentions_the_damaged_transaction_and_the_older_one_that_is_used()
 
 #[test]
 fn an_unsupported_version_is_refused_with_instructions_for_an_upgrade() {
-    let Err(StoreError::Unsupported { what, way_out, .. }) =
+    let Err(StoreError::Unsupported { what, next_step, .. }) =
         open_file(&support::redb("redb-basic", "format-v1"))
     else {
         panic!("unsupported")
     };
     assert!(
-        what.contains("formats 2 and 3, but not 1") && way_out.contains("with redb 2 or later"),
-        "{what}; {way_out}"
+        what.contains("formats 2 and 3, but not 1") && next_step.contains("with redb 2 or later"),
+        "{what}; {next_step}"
     );
     // A redb 0.22 file has version 121 in both commit slots, and the slot checksums do not match.
     let dir = tempfile::tempdir().expect("directory");
@@ -500,10 +501,13 @@ fn an_unsupported_version_is_refused_with_instructions_for_an_upgrade() {
         bytes[version_at] = 121;
     }
     std::fs::write(&path, bytes).expect("old file");
-    let Err(StoreError::Unsupported { what, way_out, .. }) = open_file(&path) else {
+    let Err(StoreError::Unsupported { what, next_step, .. }) = open_file(&path) else {
         panic!("unsupported")
     };
-    assert!(what.contains("121") && way_out.contains("older than redb 1.0"), "{what}; {way_out}");
+    assert!(
+        what.contains("121") && next_step.contains("older than redb 1.0"),
+        "{what}; {next_step}"
+    );
 }
 
 #[test]
@@ -564,7 +568,7 @@ fn the_record_scan_covers_every_entry_and_all_damage() {
 fn a_quick_check_finds_damage_above_the_leaves() {
     for name in ["dmg-branch-sum", "dmg-cut-half", "dmg-slot"] {
         let opened = open_file(&support::redb("redb-damaged", name)).expect("opens");
-        assert!(!check(opened.store.as_ref(), Level::Quick).faults.is_empty(), "{name}");
+        assert!(!check(opened.store.as_ref(), Level::Quick).findings.is_empty(), "{name}");
     }
     let opened = open_file(&support::redb("redb-twins", "twin-golib-bolt2-churn")).expect("opens");
     let store = opened.store.as_ref();

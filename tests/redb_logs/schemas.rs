@@ -7,14 +7,15 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use data_encoding::{BASE64, HEXLOWER};
 use raftlog::model::{
     Candidate, Code, Entry, EntryKind, GroupId, IndexRange, LogIndex, LogState, Term,
 };
 use raftlog::store::codec::ValueCodec;
-use raftlog::store::open::{open, terms_may_fall};
+use raftlog::store::open::terms_may_fall;
 use raftlog::store::redb::schemas;
-use raftlog::store::{Level, OpenOptions, Opened, RedbSchema, StoreError};
+use raftlog::store::{Level, OpenOptions, OpenStore, RedbSchema, StoreError};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;
@@ -24,16 +25,16 @@ use crate::support::codes::UNKNOWN_MEMBERS;
 use crate::support::redb_builder::Rows;
 use crate::support::{migrate, migrate_with_warnings, run_json, text};
 
-fn open_with(path: &Path, redb: RedbSchema) -> Result<Opened, StoreError> {
+fn open_with(path: &Path, redb: RedbSchema) -> Result<OpenStore, StoreError> {
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     open(&fs, &OsClock, path, &OpenOptions { redb, ..OpenOptions::default() })
 }
 
-fn opened(path: &Path) -> Opened {
+fn opened(path: &Path) -> OpenStore {
     open_with(path, RedbSchema::default()).unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn entries(opened: &Opened, group: &GroupId) -> Vec<Entry> {
+fn entries(opened: &OpenStore, group: &GroupId) -> Vec<Entry> {
     let entries = opened.store.entries(group, IndexRange::ALL).expect("entries");
     let sound = entries.map(|located| {
         let located = located.expect("sound");
@@ -43,16 +44,16 @@ fn entries(opened: &Opened, group: &GroupId) -> Vec<Entry> {
     sound.collect()
 }
 
-fn state(opened: &Opened, group: &GroupId) -> LogState {
+fn state(opened: &OpenStore, group: &GroupId) -> LogState {
     opened.store.state(group).expect("state")
 }
 
-fn schema_of(opened: &Opened) -> &'static schemas::Schema {
+fn schema_of(opened: &OpenStore) -> &'static schemas::Schema {
     schemas::named(opened.store.profile().schema).expect("a schema")
 }
 
 /// The bytes of an entry as the file stores them.
-fn value_of(opened: &Opened, entry: &Entry) -> Vec<u8> {
+fn value_of(opened: &OpenStore, entry: &Entry) -> Vec<u8> {
     let mut value = Vec::new();
     schema_of(opened).codec.encode(entry, &mut value).expect("an entry that was read");
     value
@@ -69,7 +70,7 @@ fn kind_in_dump(line: &Value) -> Option<&'static str> {
 }
 
 /// Compares the entries of a group with the lines of its dump.
-fn assert_entries(opened: &Opened, group: &GroupId, lines: &[&Value], name: &str) {
+fn assert_entries(opened: &OpenStore, group: &GroupId, lines: &[&Value], name: &str) {
     let found = entries(opened, group);
     assert_eq!(found.len(), lines.len(), "{name}");
     for (entry, line) in found.iter().zip(lines) {
@@ -130,7 +131,7 @@ fn every_log_is_found_in_its_schema_and_equals_its_dump() {
         assert_eq!(opened.store.groups().expect("groups"), [GroupId::Unnamed], "{name}");
         assert_entries(&opened, &GroupId::Unnamed, &entry_lines, name);
         let checked = opened.store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-        assert_eq!(checked.expect("check").faults, [], "{name}");
+        assert_eq!(checked.expect("check").findings, [], "{name}");
         assert!(opened.store.other_contents().is_empty(), "{name}");
         let stable = &state(&opened, &GroupId::Unnamed).stable;
         for line in lines.iter().filter(|line| line.get("value_hex").is_some()) {
@@ -400,11 +401,11 @@ fn a_table_keyed_by_group_and_index_holds_several_groups() {
     }
     // R119 is damage to the database.
     let checked = opened.store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-    assert!(checked.expect("check").faults.iter().all(|fault| fault.code != Code::R119));
+    assert!(checked.expect("check").findings.iter().all(|fault| fault.code != Code::R119));
 }
 
 /// The state of each group, and its entries as the file stores them.
-fn contents(opened: &Opened) -> BTreeMap<GroupId, (LogState, Rows)> {
+fn contents(opened: &OpenStore) -> BTreeMap<GroupId, (LogState, Rows)> {
     let groups = opened.store.groups().expect("groups").into_iter();
     let all = groups.map(|group| {
         let values = entries(opened, &group);
@@ -441,7 +442,7 @@ fn every_log_is_written_back_in_its_own_schema_with_identical_values() {
             assert_eq!(copy.store.profile().schema, schema, "{name}");
             assert_eq!(contents(&source), contents(&copy), "{name}");
             let checked = copy.store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-            assert_eq!(checked.expect("check").faults, [], "{name}");
+            assert_eq!(checked.expect("check").findings, [], "{name}");
         }
     }
 }
@@ -529,7 +530,7 @@ fn a_directory_with_a_file_for_each_group_is_one_store() {
         let state_in_all = LogState { note: Default::default(), ..state(&all, group) };
         assert_eq!(state_in_all, state(&one, &GroupId::Unnamed));
     }
-    let checked_bytes = |opened: &Opened| {
+    let checked_bytes = |opened: &OpenStore| {
         let checked = opened.store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
         checked.expect("check").checked_bytes
     };
@@ -543,7 +544,7 @@ fn a_directory_with_a_file_for_each_group_is_one_store() {
     std::fs::write(&damaged, bytes).expect("damage");
     let all = opened(dir.path());
     let checked = all.store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-    let faults = checked.expect("check").faults;
+    let faults = checked.expect("check").findings;
     assert!(!faults.is_empty());
     assert!(faults.iter().all(|fault| fault.group == Some(GroupId::named("7"))), "{faults:?}");
 }

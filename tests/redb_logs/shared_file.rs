@@ -7,10 +7,10 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use raftlog::event::Unobserved;
 use raftlog::migrate::{self, RealTargets};
 use raftlog::model::LogState;
-use raftlog::store::open::open;
 use raftlog::store::redb::other_tables::{LogView, split};
 use raftlog::store::target::Target;
 use raftlog::store::{Format, OpenOptions, StoreError};
@@ -332,7 +332,7 @@ fn without_notes(log: &Path, to: PathBuf) -> PathBuf {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_way_back_that_claims_applied_entries_without_their_state_is_refused() {
+fn a_rollback_that_claims_applied_entries_without_their_state_is_refused() {
     let (dir, source) = field_case();
     let (log, back) = (place(&dir, "log"), place(&dir, "back"));
     migrate_and_check(&source, &log, &["--to", "fastlog", "--allow-loss", "other-tables"]);
@@ -372,7 +372,7 @@ fn write_node(path: &Path, purged: u64, (key, applied): (&'static str, Vec<u8>),
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn only_a_claim_whose_tables_are_gone_stops_the_way_back() {
+fn only_a_claim_whose_tables_are_gone_stops_the_rollback() {
     let cases = [
         ("last_applied", log_id(9), false, 0),
         ("last_applied", b"null".to_vec(), true, 0),

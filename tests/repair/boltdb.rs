@@ -6,9 +6,9 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use raftlog::model::{Entry, GroupId, IndexRange};
 use raftlog::store::OpenOptions;
-use raftlog::store::open::open;
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;

@@ -6,10 +6,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use raftlog::fastlog::{Batch, FastLog, Options};
 use raftlog::model::{Entry, GroupId, HardState, IndexRange, LogIndex, Term};
 use raftlog::store::OpenOptions;
-use raftlog::store::open::open;
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::{Value, json};

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use raftlog::model::{Entry, GroupId, IndexRange};
 use raftlog::store::OpenOptions;
-use raftlog::store::open::open;
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::Value;

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::support::opening::open;
 use raftlog::model::{Candidate, Entry, GroupId, IndexRange, LogIndex, Term, Vote};
 use raftlog::store::OpenOptions;
-use raftlog::store::open::open;
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::{OsClock, OsFs};
 use serde_json::{Value, json};

@@ -11,12 +11,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::support::opening::open;
 use raftlog::event::Unobserved;
 use raftlog::model::{GroupId, IndexRange, LogIndex};
 use raftlog::repair::{self, Dropped, GroupRepair, Repair, Wholeness};
-use raftlog::store::open::{open, open_damaged};
 use raftlog::store::target::Target;
-use raftlog::store::{Format, OpenOptions, Opened, StoreError, unwatched};
+use raftlog::store::{Format, OpenOptions, OpenStore, StoreError, unwatched};
 use raftlog::verify;
 use raftlog::vfs::os::{OsClock, OsFs};
 use raftlog::vfs::overlay::Overlay;
@@ -47,12 +47,13 @@ struct Store {
 /// Returns `None` if the store cannot be opened or `verify` cannot finish.
 fn read(fs: &Arc<dyn Fs>, path: &Path) -> Option<(Log, bool)> {
     let opened = open(fs, &OsClock, path, &OpenOptions::default()).ok()?;
-    let found = verify::verify((&opened).into(), &verify::Options::default(), &mut Unobserved);
+    let found = verify::read((&opened).into(), raftlog::store::Level::Full, None, &mut Unobserved)
+        .map(|(outcome, _)| outcome);
     let findings = found.ok()?.findings;
     Some((indexes(&opened), findings.errors() + findings.warnings() == 0))
 }
 
-fn indexes(opened: &Opened) -> Log {
+fn indexes(opened: &OpenStore) -> Log {
     let groups = opened.store.groups().unwrap_or_default().into_iter();
     let log = groups.filter_map(|group| {
         let entries = opened.store.entries(&group, IndexRange::ALL).ok()?;
@@ -144,7 +145,9 @@ impl Store {
         // raft-fastlog has no magic number, so a wrong byte near the start can defeat detection.
         let format = Some(self.format).filter(|format| *format == Format::RaftFastlog);
         let options = OpenOptions { format, ..OpenOptions::default() };
-        let damaged = match open_damaged(fs, &OsClock, &self.path, &options, &mut unwatched) {
+        let opened =
+            raftlog::store::DamagedStore::open(fs, &OsClock, &self.path, &options, &mut unwatched);
+        let damaged = match opened.map_err(StoreError::from) {
             Ok(damaged) => damaged,
             Err(StoreError::Unsupported { .. }) => return None,
             // A file of which raftlog understands only a part is repaired only if it is damaged.

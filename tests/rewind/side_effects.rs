@@ -314,7 +314,7 @@ fn the_beginning_of_a_deletion_is_pointed_out() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn an_only_member_is_told_its_ways_out() {
+fn an_only_member_is_told_its_next_steps() {
     let case = Case::of("etcd-history");
     case.refuses("member1 --before 527", "at revision 518");
     case.refuses("member1 --before 522", "at revision 517");

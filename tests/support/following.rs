@@ -9,11 +9,11 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::opening::open;
 use raftlog::event::Unobserved;
-use raftlog::inspect::{EntryItem, EntryOptions, FollowCallbacks, follow};
+use raftlog::inspect::{EntryItem, EntryQuery, FollowCallbacks, follow_entries};
 use raftlog::model::Place;
 use raftlog::store::OpenOptions;
-use raftlog::store::open::open;
 use raftlog::vfs::os::OsFs;
 use raftlog::vfs::sim::SimClock;
 use raftlog::vfs::{Clock, Fs};
@@ -145,7 +145,7 @@ pub fn follow_in_process(
         unread: &mut |place| shown.borrow_mut().unreadable.push(place.clone()),
         gone: &mut || shown.borrow_mut().gone += 1,
     };
-    follow(&mut reopen, &clock, &EntryOptions::default(), callbacks, &mut Unobserved)
+    follow_entries(&mut reopen, &clock, &EntryQuery::default(), callbacks, &mut Unobserved)
         .expect("followed");
     shown.into_inner()
 }

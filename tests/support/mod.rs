@@ -33,6 +33,7 @@ pub mod etcd_records;
 pub mod following;
 pub mod go;
 pub mod lock;
+pub mod opening;
 pub mod raft_engine;
 pub mod raft_fastlog;
 pub mod raft_wal;

@@ -109,8 +109,6 @@ fn no_library_puts_advice_into_a_finding() {
 fn every_remedy_has_words() {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).expect(path);
     let (types, words) = (read("crates/model/src/remedy.rs"), read("src/ui/remedy.rs"));
-    // A variant of an earlier release gets the words of its procedure.
-    let words = words + &read("crates/store/src/compat.rs");
     let body = types.split_once("pub enum Remedy {").and_then(|(_, it)| it.split_once("\n}"));
     let lines = body.expect("its body").0.lines().filter_map(|line| line.strip_prefix("    "));
     let variants = lines.filter(|line| line.starts_with(char::is_uppercase));

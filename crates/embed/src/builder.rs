@@ -68,7 +68,6 @@ pub(crate) struct Settings {
     pub(crate) fs: Arc<dyn Fs>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) options: Options,
-    pub(crate) size_limit: Option<u64>,
     /// Where the application kept its log before it moved to FastLog.
     pub(crate) old_log: Option<PathBuf>,
     /// The store of the state machine; see [`Builder::other_tables_to`].
@@ -116,7 +115,6 @@ impl<A: Adapter> Builder<A> {
                 past_cache: Some(PastCache::Never),
                 ..Options::default()
             },
-            size_limit: None,
             old_log: None,
             other_tables: None,
             tables: RedbTables::default(),
@@ -286,7 +284,7 @@ impl<A: Adapter> Builder<A> {
     /// then works as on a disk of that size: its live entries may take three quarters of the limit, and
     /// an append fails if no purge can make room for it.
     pub fn size_limit(mut self, bytes: u64) -> Builder<A> {
-        self.settings.size_limit = Some(bytes);
+        self.settings.options.size_limit = Some(bytes);
         self
     }
 
@@ -391,12 +389,8 @@ impl Settings {
     /// Opens or creates the FastLog, without any check of the files beside it.
     fn open_engine(self) -> Result<Arc<Log>, Error> {
         let new_group = self.new_group()?;
-        let options = Options { strategy: Some(Strategy::MemFirst), ..self.options };
+        let options = Options { strategy: Some(Strategy::MemFirst), ..self.options.clone() };
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&self.fs);
-        let options = match self.size_limit {
-            Some(bytes) => options.with_size_limit(bytes),
-            None => options.into(),
-        };
         // `neighbours` has a check of its own, which can look into a redb file.
         let engine =
             options.beside_other_logs().open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;

@@ -70,9 +70,9 @@ impl fmt::Display for Error {
         match self {
             Error::Log(error) => error.fmt(f),
             Error::Store(
-                error @ (StoreError::Refused { way_out, .. }
-                | StoreError::Unsupported { way_out, .. }),
-            ) => write!(f, "{error} ({way_out})"),
+                error @ (StoreError::Refused { next_step, .. }
+                | StoreError::Unsupported { next_step, .. }),
+            ) => write!(f, "{error} ({next_step})"),
             Error::Store(StoreError::Io(error)) => write!(f, "{error}: {}", error.source),
             Error::Store(error) => error.fmt(f),
             Error::OtherCodec { path, expected, found } => write!(

@@ -133,12 +133,8 @@ impl Group {
     }
 
     /// Replaces the commit index. Alone in a batch that nobody waits for, this costs no sync.
-    ///
-    /// # Errors
-    /// None. The result is part of the released signature.
-    pub fn set_commit(&self, batch: &mut Batch, commit: Option<LogIndex>) -> Result<(), Error> {
+    pub fn set_commit(&self, batch: &mut Batch, commit: Option<LogIndex>) {
         batch.commit_index(self.number, commit);
-        Ok(())
     }
 
     /// Removes the entries from `first` on.

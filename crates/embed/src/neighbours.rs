@@ -73,6 +73,11 @@ pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
     Ok(())
 }
 
+/// Whether the program has declared that `path` is not its log.
+pub(crate) fn is_declared(settings: &Settings, path: &Path) -> bool {
+    is_accounted_for(settings, path) || is_exempt(settings, path)
+}
+
 /// Refuses a placeholder at `path`. If it leads to the new log, that log has existed and is lost. If
 /// it leads elsewhere, it is accepted only with `beside_other_logs`.
 fn refuse_placeholder(settings: &Settings, path: &Path) -> Result<(), Error> {

@@ -98,19 +98,14 @@ impl BulkWriter {
         options: &Options,
         created: Duration,
     ) -> Result<BulkWriter, Error> {
-        let options =
-            Options { fill: Fill::Never, spares: false, stepping: Stepping::Caller, ..*options };
-        let clock = FixedClock(created);
-        let opener = Opener {
-            vfs,
-            clock: &clock,
-            dir,
-            options: &options,
-            bulk: true,
-            meter: None,
-            size_limit: None,
-            neighbours: None,
+        let options = Options {
+            fill: Fill::Never,
+            spares: false,
+            stepping: Stepping::Caller,
+            ..options.clone()
         };
+        let clock = FixedClock(created);
+        let opener = Opener { vfs, clock: &clock, dir, options: &options, bulk: true, meter: None };
         let Opened { writer, lock, .. } = opener.create()?;
         Ok(BulkWriter {
             writer,

@@ -24,7 +24,7 @@ pub use encode::TooLarge;
 pub use encode::{Chain, Payload};
 pub(crate) use encode::{REUSABLE_BYTES_MAX, check_candidate, check_snapshot, keep_for_reuse};
 #[doc(hidden)]
-pub use entry::{EntrySizes, EntryView, EntryWalk};
+pub use entry::{EntryView, EntryWalk};
 pub(crate) use entry::{content_len, len_of};
 pub(crate) use frame::records_of_checked;
 #[doc(hidden)]
@@ -87,17 +87,14 @@ pub const FRAMES_OFFSET: u64 = 2 * PAGE_BYTES;
 #[doc(hidden)]
 pub const FRAME_HEADER_BYTES: usize = 32;
 /// Highest offset in a segment at which a frame begins.
-#[doc(hidden)]
-pub const FRAME_OFFSET_MAX: u64 = u32::MAX as u64;
+pub(crate) const FRAME_OFFSET_MAX: u64 = u32::MAX as u64;
 /// Largest payload of a filler.
-#[doc(hidden)]
-pub const FILLER_PAYLOAD_MAX: usize = 1 << 20;
+pub(crate) const FILLER_PAYLOAD_MAX: usize = 1 << 20;
 /// Largest payload of one frame.
 #[doc(hidden)]
 pub const FRAME_PAYLOAD_MAX: usize = 1 << 30;
 /// Payload size at which a writer ends a frame and continues the batch in the next one.
-#[doc(hidden)]
-pub const FRAME_PAYLOAD_TARGET: usize = 256 << 10;
+pub(crate) const FRAME_PAYLOAD_TARGET: usize = 256 << 10;
 /// Largest combined size of the payload, extensions and note of one entry.
 #[doc(hidden)]
 pub const ENTRY_CONTENT_MAX: usize = (1 << 29) - 1;
@@ -108,8 +105,7 @@ pub const TEXT_MAX: usize = 1 << 16;
 #[doc(hidden)]
 pub const BATCH_BYTES_MAX: u64 = 1 << 30;
 /// Largest segment number.
-#[doc(hidden)]
-pub const SEGMENT_NO_MAX: u64 = u32::MAX as u64;
+pub(crate) const SEGMENT_NO_MAX: u64 = u32::MAX as u64;
 /// Smallest segment size that can be configured.
 #[doc(hidden)]
 pub const SEGMENT_BYTES_MIN: u64 = 16 << 10;

@@ -21,25 +21,25 @@
 // The map of the crate. Each row uses only the rows below it.
 //
 //   log, bulk          the entry points: a running log, and the writer for conversions
-//   extended_options   options that open a log with an archive, a size limit or known neighbours
 //   running/           a log that many threads share. Its `mod.rs` follows an append to its sync
 //   write/             frames onto the disk, and the space for them
 //   read/              entries from memory or from the files; a log that is only read
 //   replay/            from the files to the tables. Its `mod.rs` follows a recovery
 //   tables/            what each group has, and where; batches
 //   files/             segments, the anchor, syncs and the archive
+//   options, counters  what a caller chooses, and what it can monitor
+//   archive            the trait through which a purge hands over its segments
 //   neighbours         the files beside a new log that may be the node's real log
 //   placeholder, paths the file at the path of an old log, and the paths in it
-//   options, counters  what a caller chooses, and what it can monitor
 //   limits             the permitted range of each option
 //   support/           locks, the clock, watermarks and events
 //   reports, error     what a call returns
 //   format/            the bytes of the files
 //   policy             what a mode promises
+mod archive;
 mod bulk;
 mod counters;
 mod error;
-mod extended_options;
 mod files;
 pub mod format;
 #[doc(hidden)]
@@ -67,23 +67,22 @@ pub use raftlog_model as model;
 #[doc(no_inline)]
 pub use raftlog_vfs as vfs;
 
+pub use archive::{Archive, PurgedSegment};
 #[doc(hidden)]
 pub use bulk::{BulkReport, BulkWriter};
 pub use counters::Counters;
 pub use error::{Error, Refusal};
-pub use extended_options::ExtendedOptions;
-#[doc(hidden)]
-pub use extended_options::ExtendedOptions as ArchiveOptions;
 #[doc(hidden)]
 pub use files::archive::ARCHIVE_NAMES;
-pub use files::archive::{Archive, ArchiveDir, PurgedSegment};
+pub use files::archive::ArchiveDir;
 #[doc(hidden)]
 pub use files::early_sync::EarlySync;
 #[doc(hidden)]
-pub use limits::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
+pub use limits::SEGMENT_BYTES;
 pub use log::FastLog;
 #[doc(hidden)]
 pub use log::REDB_LAYOUT_KEY;
+pub use neighbours::Neighbours;
 pub use options::{Fill, Memory, Options, PastCache, Stepping};
 #[doc(hidden)]
 pub use read::follow::{Followed, Follower, Visit};

@@ -10,9 +10,9 @@ use crate::policy::{BATCH_ENTRIES, QUEUE_ENTRIES};
 /// Default size at which a segment is full, in bytes.
 pub const SEGMENT_BYTES: u64 = 64 << 20;
 /// Default limit for the bytes that wait to be written.
-pub const QUEUE_BYTES: u64 = 64 << 20;
+pub(crate) const QUEUE_BYTES: u64 = 64 << 20;
 /// Default number of bytes that are filled with zeros in one step.
-pub const FILL_AHEAD_BYTES: u64 = 4 << 20;
+pub(crate) const FILL_AHEAD_BYTES: u64 = 4 << 20;
 
 /// The range of an option. A value outside it is clamped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,13 +31,13 @@ pub struct Limit {
 
 impl Limit {
     /// Clamps `value` to this range.
-    pub fn within(&self, value: u64) -> u64 {
+    pub(crate) fn within(&self, value: u64) -> u64 {
         value.clamp(self.least, self.most)
     }
 }
 
 /// Size at which a segment is full, in bytes. A segment is one of the files of a log.
-pub const SEGMENT_BYTES_LIMIT: Limit = Limit {
+pub(crate) const SEGMENT_BYTES_LIMIT: Limit = Limit {
     option: "segment_bytes",
     default: SEGMENT_BYTES,
     least: SEGMENT_BYTES_MIN,
@@ -46,7 +46,7 @@ pub const SEGMENT_BYTES_LIMIT: Limit = Limit {
 };
 
 /// Bytes after the end of the log that are filled with zeros in advance.
-pub const FILL_STEP_BYTES: Limit = Limit {
+pub(crate) const FILL_STEP_BYTES: Limit = Limit {
     option: "fill, step_bytes",
     default: FILL_AHEAD_BYTES,
     least: PAGE_BYTES,
@@ -55,7 +55,7 @@ pub const FILL_STEP_BYTES: Limit = Limit {
 };
 
 /// Size of the largest entry, in bytes.
-pub const ENTRY_BYTES: Limit = Limit {
+pub(crate) const ENTRY_BYTES: Limit = Limit {
     option: "entry_bytes_max",
     default: ENTRY_CONTENT_MAX as u64,
     least: 1 << 10,
@@ -64,7 +64,7 @@ pub const ENTRY_BYTES: Limit = Limit {
 };
 
 /// Number of Raft groups in a log.
-pub const GROUPS: Limit = Limit {
+pub(crate) const GROUPS: Limit = Limit {
     option: "groups_max",
     default: 1 << 20,
     least: 1,
@@ -73,7 +73,7 @@ pub const GROUPS: Limit = Limit {
 };
 
 /// Number of files that stay open.
-pub const OPEN_FILES: Limit = Limit {
+pub(crate) const OPEN_FILES: Limit = Limit {
     option: "open_files",
     default: 128,
     least: 8,
@@ -82,7 +82,7 @@ pub const OPEN_FILES: Limit = Limit {
 };
 
 /// Number of entries that are accepted but not written yet.
-pub const QUEUE_ENTRIES_LIMIT: Limit = Limit {
+pub(crate) const QUEUE_ENTRIES_LIMIT: Limit = Limit {
     option: "queue_entries",
     default: QUEUE_ENTRIES as u64,
     least: 1,
@@ -91,7 +91,7 @@ pub const QUEUE_ENTRIES_LIMIT: Limit = Limit {
 };
 
 /// Number of queued entries that triggers a flush, which writes all of them.
-pub const BATCH_ENTRIES_LIMIT: Limit = Limit {
+pub(crate) const BATCH_ENTRIES_LIMIT: Limit = Limit {
     option: "flush, threshold_entries",
     default: BATCH_ENTRIES as u64,
     least: 1,
@@ -100,7 +100,7 @@ pub const BATCH_ENTRIES_LIMIT: Limit = Limit {
 };
 
 /// How long the oldest queued entry waits before it triggers a flush, in milliseconds.
-pub const BATCH_MS: Limit = Limit {
+pub(crate) const BATCH_MS: Limit = Limit {
     option: "flush, interval in ms",
     default: 100,
     least: 0,
@@ -109,7 +109,7 @@ pub const BATCH_MS: Limit = Limit {
 };
 
 /// Bytes that are accepted but not written yet.
-pub const QUEUE_BYTES_LIMIT: Limit = Limit {
+pub(crate) const QUEUE_BYTES_LIMIT: Limit = Limit {
     option: "queue_bytes",
     default: QUEUE_BYTES,
     least: 4 << 10,
@@ -118,7 +118,7 @@ pub const QUEUE_BYTES_LIMIT: Limit = Limit {
 };
 
 /// Bytes of entries that are kept in memory.
-pub const MEMORY_BYTES: Limit = Limit {
+pub(crate) const MEMORY_BYTES: Limit = Limit {
     option: "memory, budget_bytes",
     default: 256 << 20,
     least: 1 << 20,
@@ -127,7 +127,7 @@ pub const MEMORY_BYTES: Limit = Limit {
 };
 
 /// Bytes that are loaded when a reader does not find its entry in memory.
-pub const PREFETCH_BYTES: Limit = Limit {
+pub(crate) const PREFETCH_BYTES: Limit = Limit {
     option: "memory, prefetch_bytes",
     default: 256 << 10,
     least: 4 << 10,

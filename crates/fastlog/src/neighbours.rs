@@ -21,8 +21,8 @@ const IMPORTED_SUFFIX: &str = ".imported";
 const SOURCE_FIELD: &str = r#""old_log":""#;
 
 /// What the application has declared about the files beside its log.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Neighbours {
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Neighbours {
     /// Files that are not this node's log.
     pub(crate) named: Vec<PathBuf>,
     pub(crate) allows_other_logs: bool,

@@ -1,13 +1,17 @@
 //! [`Options`]: how a log is created or opened.
 
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use crate::archive::Archive;
 use crate::format::{Anchor, LogUid, Settings};
 use crate::limits::{
     BATCH_ENTRIES_LIMIT, BATCH_MS, ENTRY_BYTES, FILL_STEP_BYTES, GROUPS, MEMORY_BYTES, OPEN_FILES,
     PREFETCH_BYTES, QUEUE_BYTES_LIMIT, QUEUE_ENTRIES_LIMIT, SEGMENT_BYTES_LIMIT,
 };
 use crate::limits::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES};
+use crate::neighbours::Neighbours;
 use crate::policy::{Durability, Flush, QUEUE_ENTRIES, Strategy};
 
 /// Whether segments (the log's data files) are zero-filled before data is written to them. A sync
@@ -83,7 +87,7 @@ pub enum Stepping {
 
 /// How a log is created or opened. The mode of an earlier start has no effect. Numbers are clamped to
 /// their limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Durability level. The default is 1 (high), unless the log was converted with
     /// `raftlog migrate --durability`, which records another default.
@@ -133,6 +137,12 @@ pub struct Options {
     pub stepping: Stepping,
     /// The uid of a new log. `None` means a random one.
     pub uid: Option<LogUid>,
+    /// See [`Options::with_archive`].
+    pub archive: Option<Arc<dyn Archive>>,
+    /// See [`Options::with_size_limit`].
+    pub size_limit: Option<u64>,
+    /// See [`Options::beside`] and [`Options::beside_other_logs`].
+    pub neighbours: Neighbours,
 }
 
 impl Default for Options {
@@ -154,14 +164,56 @@ impl Default for Options {
             open_files: OPEN_FILES.default,
             stepping: Stepping::Thread,
             uid: None,
+            archive: None,
+            size_limit: None,
+            neighbours: Neighbours::default(),
         }
     }
 }
 
 impl Options {
+    /// Adds `archive` to these options. A log that is opened with the result hands its purged
+    /// segments to `archive`.
+    #[must_use]
+    pub fn with_archive(&self, archive: Arc<dyn Archive>) -> Options {
+        Options { archive: Some(archive), ..self.clone() }
+    }
+
+    /// Limits the files of the log to `bytes`, or to 8 MiB if that is more. The log then works as
+    /// on a disk of that size. The limit is not recorded in the log.
+    #[must_use]
+    pub fn with_size_limit(&self, bytes: u64) -> Options {
+        Options { size_limit: Some(bytes), ..self.clone() }
+    }
+
+    /// Declares that the file at `path` is not this node's log, but for example its state machine.
+    /// Repeat the call for each such file.
+    ///
+    /// No log is created beside a redb file or a placeholder that is not named here, because that file
+    /// may show where the node's real log is. To find them, the first bytes of every other file in
+    /// the directory are read. A log that exists already is only refused beside the redb file from which
+    /// it was converted, unless that file is named here.
+    #[must_use]
+    pub fn beside(&self, path: impl AsRef<Path>) -> Options {
+        let mut options = self.clone();
+        options.neighbours.named.push(path.as_ref().to_owned());
+        options
+    }
+
+    /// Allows a new log beside any redb file and the placeholders of other logs, as in a directory with
+    /// one log for each shard. A placeholder that leads to the new log itself is still refused,
+    /// because it shows that this log is lost.
+    #[must_use]
+    pub fn beside_other_logs(&self) -> Options {
+        let mut options = self.clone();
+        options.neighbours.allows_other_logs = true;
+        options
+    }
+
     /// Clamps each number to its limits.
-    pub(super) fn limited(mut self) -> Options {
-        match &mut self.memory {
+    pub(super) fn limited(&self) -> Options {
+        let mut options = self.clone();
+        match &mut options.memory {
             Memory::Index => {}
             Memory::Eager { budget_bytes } => *budget_bytes = MEMORY_BYTES.within(*budget_bytes),
             Memory::Lazy { budget_bytes, prefetch_bytes } => {
@@ -169,16 +221,16 @@ impl Options {
                 *prefetch_bytes = PREFETCH_BYTES.within(*prefetch_bytes);
             }
         }
-        if let Fill::Ahead { step_bytes } = &mut self.fill {
+        if let Fill::Ahead { step_bytes } = &mut options.fill {
             *step_bytes = FILL_STEP_BYTES.within(*step_bytes);
         }
-        let entries = QUEUE_ENTRIES_LIMIT.within(u64::from(self.queue_entries));
-        self.queue_entries = u32::try_from(entries).unwrap_or(u32::MAX);
-        self.queue_bytes = QUEUE_BYTES_LIMIT.within(self.queue_bytes);
-        self.entry_bytes_max = ENTRY_BYTES.within(self.entry_bytes_max);
-        self.groups_max = GROUPS.within(self.groups_max);
-        self.open_files = OPEN_FILES.within(self.open_files);
-        self
+        let entries = QUEUE_ENTRIES_LIMIT.within(u64::from(options.queue_entries));
+        options.queue_entries = u32::try_from(entries).unwrap_or(u32::MAX);
+        options.queue_bytes = QUEUE_BYTES_LIMIT.within(options.queue_bytes);
+        options.entry_bytes_max = ENTRY_BYTES.within(options.entry_bytes_max);
+        options.groups_max = GROUPS.within(options.groups_max);
+        options.open_files = OPEN_FILES.within(options.open_files);
+        options
     }
 
     /// The settings with which a log runs, clamped to their limits. A new log has no `anchor`.

@@ -50,7 +50,7 @@ pub fn is_same_place(fs: &dyn Fs, one: &Path, other: &Path) -> bool {
     one.file_name() == other.file_name() && is_same_dir(parent_of(&one), parent_of(&other))
 }
 
-/// The relative path from `dir` to `path`. Both are absolute.
+/// The relative path from `dir` to `path`. Both are absolute, or relative to one directory.
 pub fn relative(dir: &Path, path: &Path) -> PathBuf {
     let mut relative = PathBuf::new();
     for ancestor in dir.ancestors() {

@@ -8,10 +8,6 @@ use crate::model::Finding;
 use crate::store::{Format, Input, StoreFile};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
-pub use crate::compat::compact::{Error, InPlace};
-#[doc(hidden)]
-pub use crate::compat::compact::{check, saving};
-
 /// Why a log must not be compacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -45,13 +45,13 @@ impl Histogram {
     }
 
     /// The smallest number; 0 if there is none.
-    pub fn min(&self) -> u64 {
+    pub(crate) fn min(&self) -> u64 {
         self.min.min(self.max)
     }
 
     /// The value that `percent` percent of all numbers do not exceed. The result may be up to 1.6 %
     /// too high. It is 0 if there are no numbers.
-    pub fn percentile(&self, percent: u64) -> u64 {
+    pub(crate) fn percentile(&self, percent: u64) -> u64 {
         self.per_mille(percent.saturating_mul(10))
     }
 
@@ -69,7 +69,7 @@ impl Histogram {
     }
 
     /// The upper bound and count of each non-empty bucket, in ascending order.
-    pub fn buckets(&self) -> impl Iterator<Item = (u64, u64)> {
+    pub(crate) fn buckets(&self) -> impl Iterator<Item = (u64, u64)> {
         let buckets = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
         buckets.map(|(bucket, count)| (largest_in(bucket), *count))
     }

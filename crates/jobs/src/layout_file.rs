@@ -1,5 +1,7 @@
 //! Parses a layout file, which the user names or a program has stored in its FastLog.
 
+use encoding_rs::UTF_8;
+use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::model::{GroupId, LogState};
@@ -24,7 +26,7 @@ pub fn text_in(state: &LogState) -> Option<&[u8]> {
 
 /// Reads the term and vote of a group by the layout file that the program has given to it, as a rollback
 /// does. A node that was never on redb has no other layout.
-pub fn settle_by_stored_layout(state: &mut LogState, store: &dyn Store, group: &GroupId) {
+pub(crate) fn settle_by_stored_layout(state: &mut LogState, store: &dyn Store, group: &GroupId) {
     // An adapter writes the HardState itself.
     if GroupLayout::of(state).is_some() {
         return;
@@ -36,7 +38,7 @@ pub fn settle_by_stored_layout(state: &mut LogState, store: &dyn Store, group: &
 }
 
 /// The layout of the node's redb log, as far as `store`, which was opened with `options`, confirms one.
-pub fn confirmed_in(store: &dyn Store, options: &OpenOptions) -> Option<ConfirmedLayout> {
+pub(crate) fn confirmed_in(store: &dyn Store, options: &OpenOptions) -> Option<ConfirmedLayout> {
     if store.format() != Format::FastLog {
         return ConfirmedLayout::of(store, None);
     }
@@ -74,7 +76,9 @@ pub fn parse(bytes: &[u8]) -> Result<LogLayout, String> {
     if bytes.len() as u64 > BYTES_MAX {
         return Err("expected a layout of at most 1 MiB, found a larger file".to_owned());
     }
-    let text = text_of(bytes)?;
+    // `>` in PowerShell writes UTF-16, which its byte order mark announces.
+    let (text, ..) = UTF_8.decode(bytes);
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     if text.trim().is_empty() {
         return Err("expected a layout, found an empty file".to_owned());
     }
@@ -94,10 +98,27 @@ pub fn parse(bytes: &[u8]) -> Result<LogLayout, String> {
     if let Some((offset, what)) = unknown_key(&root, "") {
         return Err(in_line(&text, offset, &what));
     }
+    if let Some(offset) = root.values().find_map(undecoded_text) {
+        let what = "expected text in UTF-8 or UTF-16, found another encoding";
+        return Err(in_line(&text, offset, what));
+    }
     let layout: LogLayout = toml::from_str(&text).map_err(of_toml)?;
     match layout.flaw() {
         Some((part, what)) => Err(in_line(&text, offset_of(&root, &part).unwrap_or(0), &what)),
         None => Ok(layout),
+    }
+}
+
+/// The offset of a string whose bytes were not text. It would name a table or a key that the user did not
+/// mean. In a comment, such bytes are harmless.
+fn undecoded_text(value: &Spanned<DeValue<'_>>) -> Option<usize> {
+    match value.get_ref() {
+        DeValue::String(text) if text.contains(char::REPLACEMENT_CHARACTER) => {
+            Some(value.span().start)
+        }
+        DeValue::Array(values) => values.iter().find_map(undecoded_text),
+        DeValue::Table(table) => table.values().find_map(undecoded_text),
+        _ => None,
     }
 }
 
@@ -157,46 +178,4 @@ fn offset_of(root: &DeTable<'_>, part: &LayoutPart) -> Option<usize> {
         _ => return None,
     };
     Some(value.span().start)
-}
-
-/// The text of a file, however an editor or a shell has saved it. `>` in PowerShell writes UTF-16, and
-/// older editors write Windows-1252, which matters only outside comments.
-fn text_of(bytes: &[u8]) -> Result<String, String> {
-    const EXPECTED: &str = "expected a layout as text in UTF-8 or UTF-16, found other bytes";
-    let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, []) = bytes.as_chunks() else { return None };
-        char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok()
-    };
-    let (text, is_lossy) = match bytes {
-        [0xff, 0xfe, rest @ ..] => (wide(rest, u16::from_le_bytes).ok_or(EXPECTED)?, false),
-        [0xfe, 0xff, rest @ ..] => (wide(rest, u16::from_be_bytes).ok_or(EXPECTED)?, false),
-        _ => (String::from_utf8_lossy(bytes).into_owned(), std::str::from_utf8(bytes).is_err()),
-    };
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
-    if is_lossy {
-        let mut offset = 0;
-        for line in text.split_inclusive('\n') {
-            if without_comment(line).contains(char::REPLACEMENT_CHARACTER) {
-                return Err(in_line(&text, offset, EXPECTED));
-            }
-            offset += line.len();
-        }
-    }
-    Ok(text)
-}
-
-fn without_comment(line: &str) -> &str {
-    let mut quote = None;
-    let mut is_escaped = false;
-    for (at, letter) in line.char_indices() {
-        match (quote, letter) {
-            _ if std::mem::take(&mut is_escaped) => {}
-            (None, '#') => return line.split_at(at).0,
-            (None, '"' | '\'') => quote = Some(letter),
-            (Some('"'), '\\') => is_escaped = true,
-            (Some(open), _) if open == letter => quote = None,
-            _ => {}
-        }
-    }
-    line
 }

@@ -10,8 +10,6 @@ pub mod change;
 #[doc(hidden)]
 pub mod compact;
 pub mod compare;
-#[allow(missing_docs)]
-mod compat;
 mod copy;
 #[doc(hidden)]
 pub mod decode;

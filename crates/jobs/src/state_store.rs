@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::event::{Meter, Observer, Phase};
 use crate::live;
 use crate::model::remedy::{Loss, Procedure};
-use crate::model::{Finding, Remedy, Rule, Severity};
+use crate::model::{Code, Finding, Remedy, Severity};
 use crate::store::embedded::StoreKind;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
@@ -215,7 +215,7 @@ fn check_contents(
         Ok(fault) => Ok(fault.map(|fault| finding_for(fault, path))),
         Err(StoreError::Stopped) => Err(StoreError::Stopped),
         Err(StoreError::Fault(fault)) => {
-            Ok(Some(unusable(path, &format!("is damaged: {}", fault.kind), Severity::Error)))
+            Ok(Some(unusable(path, &format!("is damaged: {}", fault.facts), Severity::Error)))
         }
         Err(error) => Ok(Some(unreadable(path, &error))),
     }
@@ -279,7 +279,7 @@ fn unreadable(path: &Path, error: &dyn std::error::Error) -> Finding {
 }
 
 fn remark(path: &Path, what: &str) -> Finding {
-    Finding::note(Rule::STATE_MISMATCH, format!("the store of the state machine {what}"))
+    Finding::note(Code::STATE_MISMATCH, format!("the store of the state machine {what}"))
         .at(place_of(path))
         .as_severity(Severity::Info)
 }

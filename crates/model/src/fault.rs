@@ -1,6 +1,5 @@
 //! Faults, which describe wrong data by rule and location, and I/O errors.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -111,8 +110,7 @@ pub enum FaultKind {
 }
 
 impl FaultKind {
-    /// In a free text, this ends the message and begins its detail. The author of the text puts it there,
-    /// because this released type cannot get another field. `Display` prints both on one line.
+    /// In a free text, this ends the message and begins its detail. `Display` prints both on one line.
     #[doc(hidden)]
     pub const DETAIL: &str = ".\n";
 
@@ -135,8 +133,7 @@ impl FaultKind {
     }
 
     /// The message, if it is free text.
-    #[doc(hidden)]
-    pub fn text_mut(&mut self) -> Option<&mut String> {
+    pub(crate) fn text_mut(&mut self) -> Option<&mut String> {
         match self {
             FaultKind::Note { found } | FaultKind::Rule { found, .. } => Some(found),
             FaultKind::Broken { message, .. } => Some(message),
@@ -208,7 +205,8 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// Wrong bytes, as the code that reads them raises it: a [`Finding`](crate::Finding) without a remedy.
+/// Wrong bytes in a FastLog, as the engine reports them. The tool makes a [`Finding`](crate::Finding) of
+/// each, which can also say what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The rule.
@@ -270,41 +268,11 @@ impl Fault {
         self.severity = severity;
         self
     }
-
-    /// Whether this fault only repeats `known`. Both must have the same code, place and kind. They
-    /// must also have the same group, because one damaged range can hold entries of many groups.
-    /// Their indexes may differ, because a reader that runs into damage simply reports the first
-    /// index that it tried to read. However, if this fault has an index and `known` has none, this
-    /// fault adds information and is not a repetition.
-    pub fn repeats(&self, known: &Fault) -> bool {
-        let group = |fault: &Fault| fault.group.clone().unwrap_or(GroupId::Unnamed);
-        (self.code, &self.place, &self.kind) == (known.code, &known.place, &known.kind)
-            && group(self) == group(known)
-            && (known.index.is_some() || self.index.is_none())
-    }
 }
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.code, self.kind)
-    }
-}
-
-/// The codes and locations of faults that were already reported, to detect duplicates.
-#[derive(Clone, Debug, Default)]
-pub struct KnownFaults(BTreeSet<(Code, Place)>);
-
-impl KnownFaults {
-    /// Remembers these faults.
-    pub fn of(faults: &[Fault]) -> KnownFaults {
-        let place = |fault: &Fault| Some((fault.code, fault.place.clone()?));
-        KnownFaults(faults.iter().filter_map(place).collect())
-    }
-
-    /// Whether a fault with the same code and location is known.
-    pub fn has(&self, fault: &Fault) -> bool {
-        let place = fault.place.clone().map(|place| (fault.code, place));
-        place.is_some_and(|place| self.0.contains(&place))
     }
 }
 

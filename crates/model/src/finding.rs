@@ -2,7 +2,7 @@
 //!
 //! For a damaged page in a BoltDB file, the sequence is:
 //!
-//! 1. `containers/bolt` detects the damaged bytes. `Store::examine` returns a `Finding`, which
+//! 1. `containers/bolt` detects the damaged bytes. `Store::check` returns a `Finding`, which
 //!    includes a remedy if only the reader can determine the remedy. If the store cannot be opened
 //!    at all, the `OpenError` contains the finding and a description of what was recognised.
 //! 2. `node/reader.rs` collects the findings.
@@ -24,21 +24,21 @@
 //! later release. A stored finding has a single text, so its detail and its advice are shown as
 //! part of the message.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use std::path::Path;
 
 use crate::fault::on_one_line;
 use crate::remedy::{Advice, Precaution, Remedy, Wording};
-use crate::{FaultKind, GroupId, LogIndex, Place, Rule, Severity, Term};
+use crate::{Code, Fault, FaultKind, GroupId, LogIndex, Place, Severity, Term};
 
 /// Something that is wrong with a store or its directory, or worth knowing, and what to do about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Finding {
     /// The rule.
-    pub code: Rule,
-    /// Defaults to [`Rule::severity`].
+    pub code: Code,
+    /// Defaults to [`Code::severity`].
     pub severity: Severity,
     /// The group, if it is known.
     pub group: Option<GroupId>,
@@ -53,12 +53,13 @@ pub struct Finding {
     /// The remedy; `None` if there is nothing to do, or raftlog does not know what.
     pub advice: Option<Advice>,
     /// What to mind besides, each with the bytes of the message in whose place it is told.
-    pub(crate) precautions: Vec<(Range<usize>, Precaution)>,
+    #[doc(hidden)]
+    pub precautions: Vec<(Range<usize>, Precaution)>,
 }
 
 impl Finding {
     /// A finding with the default severity of `code`.
-    pub fn new(code: Rule, facts: FaultKind) -> Finding {
+    pub fn new(code: Code, facts: FaultKind) -> Finding {
         let (group, index, term, place, advice, precautions) = Default::default();
         Finding {
             code,
@@ -97,13 +98,13 @@ impl Finding {
 #[doc(hidden)]
 impl Finding {
     /// A finding whose facts are one line.
-    pub fn note(code: Rule, found: impl Into<String>) -> Finding {
+    pub fn note(code: Code, found: impl Into<String>) -> Finding {
         Finding::new(code, FaultKind::Note { found: found.into() })
     }
 
     /// Like [`Finding::note`], with the value that the rule demands and the one that was found.
     pub fn expecting(
-        code: Rule,
+        code: Code,
         message: impl Into<String>,
         expected: impl Into<String>,
         found: Option<String>,
@@ -212,6 +213,23 @@ impl Finding {
         self
     }
 
+    /// Whether `other` reports the same facts about the same place, whatever their remedies.
+    pub fn has_facts_of(&self, other: &Finding) -> bool {
+        let facts = |finding: &Finding| finding.clone().without_remedy().facts;
+        self.code == other.code && self.place == other.place && facts(self) == facts(other)
+    }
+
+    /// Whether this finding only repeats `known`. Both must have the same facts. They must also have
+    /// the same group, because one damaged range can hold entries of many groups. Their indexes may
+    /// differ, because a reader that runs into damage simply reports the first index that it tried to
+    /// read. However, if this finding has an index and `known` has none, it adds information.
+    pub fn repeats(&self, known: &Finding) -> bool {
+        let group = |finding: &Finding| finding.group.clone().unwrap_or(GroupId::Unnamed);
+        self.has_facts_of(known)
+            && group(self) == group(known)
+            && (known.index.is_some() || self.index.is_none())
+    }
+
     /// What a file keeps of it.
     pub fn stored(&self) -> StoredFinding {
         StoredFinding {
@@ -222,6 +240,31 @@ impl Finding {
             index: self.index,
             place: self.place.clone(),
         }
+    }
+}
+
+impl From<Fault> for Finding {
+    fn from(fault: Fault) -> Finding {
+        let Fault { code, severity, group, index, term, place, kind } = fault;
+        Finding { severity, group, index, term, place, ..Finding::new(code, kind) }
+    }
+}
+
+/// The codes and locations of findings that were already reported, to detect duplicates.
+#[derive(Clone, Debug, Default)]
+pub struct KnownFindings(BTreeSet<(Code, Place)>);
+
+impl KnownFindings {
+    /// Remembers these findings.
+    pub fn of(findings: &[Finding]) -> KnownFindings {
+        let place = |finding: &Finding| Some((finding.code, finding.place.clone()?));
+        KnownFindings(findings.iter().filter_map(place).collect())
+    }
+
+    /// Whether a finding with the same code and location is known.
+    pub fn has(&self, finding: &Finding) -> bool {
+        let place = finding.place.clone().map(|place| (finding.code, place));
+        place.is_some_and(|place| self.0.contains(&place))
     }
 }
 
@@ -248,9 +291,9 @@ impl StoredFinding {
     /// that this one lacks, and it may be the one that says that the store is damaged.
     pub fn read(self) -> Finding {
         let StoredFinding { code, severity, message, group, index, place } = self;
-        let finding = match Rule::parse(&code) {
+        let finding = match Code::parse(&code) {
             Some(code) => Finding::note(code, message),
-            None => Finding::note(Rule::UNCHECKED, format!("{}: {message}", code.escape_debug())),
+            None => Finding::note(Code::UNCHECKED, format!("{}: {message}", code.escape_debug())),
         };
         let known =
             [Severity::Info, Severity::Warning].into_iter().find(|it| it.as_str() == severity);
@@ -261,11 +304,10 @@ impl StoredFinding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Code, Fault};
 
     #[test]
     fn a_stored_finding_comes_back_with_every_code_and_severity() {
-        for code in Rule::ALL {
+        for code in Code::ALL {
             for severity in [Severity::Info, Severity::Warning, Severity::Error] {
                 let finding = Finding::note(*code, "x").as_severity(severity).at_index(LogIndex(7));
                 assert_eq!(finding.stored().read(), finding);
@@ -275,30 +317,15 @@ mod tests {
 
     #[test]
     fn what_a_later_release_has_stored_is_kept() {
-        let stored = Finding::note(Rule::HOLE, "x").stored();
+        let stored = Finding::note(Code::HOLE, "x").stored();
         let later =
             StoredFinding { code: "R190".into(), severity: "fatal".into(), ..stored.clone() };
         let later = later.read();
         assert_eq!((later.to_string().as_str(), later.severity), ("R190: x", Severity::Error));
-        assert_eq!(Fault::from(&later).code, Code::UNCHECKED);
         let strange = StoredFinding { code: "X1".into(), ..stored }.read();
         assert_eq!(
             (strange.to_string().as_str(), strange.severity),
             ("R128: X1: x", Severity::Error)
         );
-    }
-
-    #[test]
-    fn every_rule_has_a_released_code_and_every_released_code_is_itself() {
-        for rule in Rule::ALL {
-            assert!(
-                Code::ALL.iter().any(|code| Rule::from(*code) == rule.nearest_released()),
-                "{rule}"
-            );
-        }
-        for code in Code::ALL {
-            let rule = Rule::from(*code);
-            assert_eq!((Code::from(rule), rule.to_string().as_str()), (*code, code.as_str()));
-        }
     }
 }

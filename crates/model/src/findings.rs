@@ -3,16 +3,14 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use crate::compat::FaultViews;
 use crate::remedy::Wording;
-use crate::{Finding, Rule, Severity};
+use crate::{Code, Finding, Severity};
 
 /// The findings of a job. All are counted, but at most [`Findings::KEPT_PER_CODE`] of each code are
 /// kept, to limit memory use on a badly damaged store.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
-    by_code: BTreeMap<Rule, OfCode>,
-    pub(crate) views: FaultViews,
+    by_code: BTreeMap<Code, OfCode>,
 }
 
 /// The findings with the same code.
@@ -49,15 +47,10 @@ impl Findings {
     /// How many findings of one code are kept.
     pub const KEPT_PER_CODE: usize = 1_000;
 
-    fn by_code_mut(&mut self) -> &mut BTreeMap<Rule, OfCode> {
-        self.views.take();
-        &mut self.by_code
-    }
-
     /// Adds a finding.
     pub fn push(&mut self, finding: impl Into<Finding>) {
         let finding = finding.into();
-        let of_code = self.by_code_mut().entry(finding.code).or_default();
+        let of_code = self.by_code.entry(finding.code).or_default();
         of_code.counts[finding.severity as usize] += 1;
         of_code.keep(finding);
     }
@@ -78,7 +71,7 @@ impl Findings {
     /// because they are counted already.
     #[doc(hidden)]
     pub fn update(&mut self, change: impl FnMut(&mut Finding)) {
-        self.by_code_mut().values_mut().flat_map(|of_code| &mut of_code.kept).for_each(change);
+        self.by_code.values_mut().flat_map(|of_code| &mut of_code.kept).for_each(change);
     }
 
     /// Adds the specific remedies to the messages. A second call changes nothing.
@@ -93,8 +86,7 @@ impl Findings {
     /// its entry could be identified.
     #[doc(hidden)]
     pub fn add_details_of(&mut self, finding: &Finding) {
-        let kept =
-            self.by_code_mut().get_mut(&finding.code).into_iter().flat_map(|it| &mut it.kept);
+        let kept = self.by_code.get_mut(&finding.code).into_iter().flat_map(|it| &mut it.kept);
         for known in kept.filter(|known| known.place.is_some() && known.place == finding.place) {
             known.index = known.index.or(finding.index);
             known.term = known.term.or(finding.term);
@@ -103,13 +95,18 @@ impl Findings {
     }
 
     /// Each code with the number of its findings and of its errors, ascending.
-    pub fn counts(&self) -> impl Iterator<Item = (Rule, u64, u64)> {
+    pub fn counts(&self) -> impl Iterator<Item = (Code, u64, u64)> {
         let errors = |of_code: &OfCode| of_code.counts[Severity::Error as usize];
         self.by_code.iter().map(move |(code, of_code)| (*code, of_code.count(), errors(of_code)))
     }
 
+    /// The codes that have an error, ascending.
+    pub fn codes_in_error(&self) -> impl Iterator<Item = Code> {
+        self.counts().filter(|(_, _, errors)| *errors > 0).map(|(code, ..)| code)
+    }
+
     /// Number of findings of one code.
-    pub fn with_code(&self, code: Rule) -> u64 {
+    pub fn with_code(&self, code: Code) -> u64 {
         self.by_code.get(&code).map_or(0, OfCode::count)
     }
 
@@ -151,7 +148,7 @@ impl Findings {
     /// Adds the findings of another job.
     pub fn merge(&mut self, other: Findings) {
         for (code, theirs) in other.by_code {
-            let ours = self.by_code_mut().entry(code).or_default();
+            let ours = self.by_code.entry(code).or_default();
             ours.counts.iter_mut().zip(theirs.counts).for_each(|(ours, more)| *ours += more);
             theirs.kept.into_iter().for_each(|finding| ours.keep(finding));
         }
@@ -159,7 +156,7 @@ impl Findings {
 
     /// Drops the findings that are only information.
     pub fn without_infos(mut self) -> Findings {
-        self.by_code_mut().retain(|_, of_code| {
+        self.by_code.retain(|_, of_code| {
             of_code.counts[Severity::Info as usize] = 0;
             of_code.kept.retain(|finding| finding.severity > Severity::Info);
             of_code.count() > 0
@@ -198,26 +195,26 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::{Code, Fault, FaultKind, LogIndex, Place};
+    use crate::{LogIndex, Place};
 
     /// A fault with the default severity of `code`: R114 is a warning, R126 is information, and the
     /// other codes in these tests are errors.
-    fn fault(code: Code) -> Fault {
-        Fault::new(code, FaultKind::Note { found: "x".to_owned() })
+    fn fault(code: Code) -> Finding {
+        Finding::note(code, "x")
     }
 
     #[test]
     fn every_fault_is_counted_but_only_a_thousand_of_a_code_are_kept() {
         let mut findings = Findings::default();
         for _ in 0..1_500 {
-            findings.add(fault(Code::UNDECODABLE));
+            findings.push(fault(Code::UNDECODABLE));
         }
-        findings.add(fault(Code::TORN_WRITE));
+        findings.push(fault(Code::TORN_WRITE));
         assert_eq!(findings.total(), 1_501);
         assert_eq!((findings.errors(), findings.warnings(), findings.infos()), (1_500, 1, 0));
-        assert_eq!(findings.count(Code::UNDECODABLE), 1_500);
+        assert_eq!(findings.with_code(Code::UNDECODABLE), 1_500);
         assert_eq!(findings.worst(), Some(Severity::Error));
-        assert_eq!(findings.into_sorted().len(), 1_001);
+        assert_eq!(findings.by_place().len(), 1_001);
     }
 
     #[test]
@@ -228,11 +225,11 @@ mod tests {
         let mut merged = added.clone();
         added.extend([fault(Code::HOLE), info()]);
         let mut other = Findings::default();
-        other.add(fault(Code::HOLE));
+        other.push(fault(Code::HOLE));
         merged.merge(other);
         for findings in [added, merged] {
-            assert_eq!(findings.kept().count(), Findings::KEPT_PER_CODE);
-            assert_eq!(findings.without_infos().kept().count(), 1);
+            assert_eq!(findings.iter().count(), Findings::KEPT_PER_CODE);
+            assert_eq!(findings.without_infos().iter().count(), 1);
         }
     }
 
@@ -242,24 +239,24 @@ mod tests {
         for _ in 0..3 {
             let mut one = Findings::default();
             for _ in 0..600 {
-                one.add(fault(Code::UNDECODABLE));
+                one.push(fault(Code::UNDECODABLE));
             }
             all.merge(one);
         }
-        assert_eq!(all.count(Code::UNDECODABLE), 1_800);
-        assert_eq!(all.kept().count(), Findings::KEPT_PER_CODE);
+        assert_eq!(all.with_code(Code::UNDECODABLE), 1_800);
+        assert_eq!(all.iter().count(), Findings::KEPT_PER_CODE);
     }
 
     #[test]
     fn errors_are_counted_by_code_even_after_many_infos() {
         let mut findings = Findings::default();
         for _ in 0..2_000 {
-            findings.add(fault(Code::HOLE).as_severity(Severity::Info));
+            findings.push(fault(Code::HOLE).as_severity(Severity::Info));
         }
         assert_eq!(findings.codes_in_error().next(), None);
-        findings.add(fault(Code::HOLE));
-        findings.add(fault(Code::TORN_WRITE));
-        assert_eq!(findings.errors_of(Code::HOLE), 1);
+        findings.push(fault(Code::HOLE));
+        findings.push(fault(Code::TORN_WRITE));
+        assert_eq!(Vec::from_iter(findings.codes_in_error()), [Code::HOLE]);
         assert_eq!(findings.codes_in_error().collect::<Vec<_>>(), [Code::HOLE]);
     }
 
@@ -271,15 +268,15 @@ mod tests {
             len_bytes: 1,
         };
         let mut findings = Findings::default();
-        findings.add(fault(Code::HOLE).at_index(LogIndex(1)));
-        findings.add(fault(Code::DAMAGED_DATABASE).at(at("b", 1)));
-        findings.add(fault(Code::UNDECODABLE).at(at("a", 9)));
-        findings.add(fault(Code::UNDECODABLE).at(at("a", 4)).at_index(LogIndex(8)));
-        findings.add(fault(Code::WRONG_INDEX).at(at("a", 4)).at_index(LogIndex(7)));
+        findings.push(fault(Code::HOLE).at_index(LogIndex(1)));
+        findings.push(fault(Code::DAMAGED_DATABASE).at(at("b", 1)));
+        findings.push(fault(Code::UNDECODABLE).at(at("a", 9)));
+        findings.push(fault(Code::UNDECODABLE).at(at("a", 4)).at_index(LogIndex(8)));
+        findings.push(fault(Code::WRONG_INDEX).at(at("a", 4)).at_index(LogIndex(7)));
         let order: Vec<(Code, Option<u64>)> = findings
-            .into_sorted()
+            .by_place()
             .into_iter()
-            .map(|fault| (fault.code, fault.place.map(|place| place.offset_bytes)))
+            .map(|fault| (fault.code, fault.place.as_ref().map(|place| place.offset_bytes)))
             .collect();
         assert_eq!(
             order,
@@ -297,14 +294,14 @@ mod tests {
     fn infos_leave_a_store_sound_and_warnings_do_not() {
         let mut findings = Findings::default();
         assert_eq!(findings.worst(), None);
-        findings.add(fault(Code::UNSEEN_SNAPSHOT));
+        findings.push(fault(Code::UNSEEN_SNAPSHOT));
         assert!(findings.is_sound());
-        findings.add(fault(Code::TORN_WRITE));
-        findings.add(fault(Code::TORN_WRITE).as_severity(Severity::Info));
+        findings.push(fault(Code::TORN_WRITE));
+        findings.push(fault(Code::TORN_WRITE).as_severity(Severity::Info));
         assert!(!findings.is_sound());
         let rest = findings.clone().without_infos();
         assert_eq!(
-            (rest.total(), rest.count(Code::TORN_WRITE), rest.count(Code::UNSEEN_SNAPSHOT)),
+            (rest.total(), rest.with_code(Code::TORN_WRITE), rest.with_code(Code::UNSEEN_SNAPSHOT)),
             (1, 1, 0)
         );
         assert_eq!(findings.worst(), Some(Severity::Warning));

@@ -8,8 +8,7 @@ use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
 use crate::{
-    Candidate, Code, EntryKind, GroupId, HardState, LogIndex, Place, Rule, Severity, SnapshotNote,
-    Term,
+    Candidate, Code, EntryKind, GroupId, HardState, LogIndex, Place, Severity, SnapshotNote, Term,
 };
 
 impl Serialize for GroupId {
@@ -88,18 +87,17 @@ macro_rules! enums_as_words {
 }
 
 enums_as_words! {
-    Code in Code::ALL,
     EntryKind in EntryKind::ALL,
     Severity in [Severity::Error, Severity::Warning, Severity::Info]
 }
 
-impl Serialize for Rule {
+impl Serialize for Code {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
 }
 
-impl JsonSchema for Rule {
+impl JsonSchema for Code {
     fn inline_schema() -> bool {
         true
     }
@@ -109,7 +107,7 @@ impl JsonSchema for Rule {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let words: Vec<String> = Rule::ALL.iter().map(Rule::to_string).collect();
+        let words: Vec<String> = Code::ALL.iter().map(Code::to_string).collect();
         json_schema!({ "type": "string", "enum": words })
     }
 }

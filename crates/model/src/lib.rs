@@ -6,13 +6,11 @@
 pub mod bytes;
 pub mod change;
 mod code;
-mod compat;
 mod difference;
 mod durability;
 mod entry;
 pub mod event;
 mod fault;
-mod fault_code;
 mod finding;
 mod findings;
 mod flat_entry;
@@ -20,7 +18,6 @@ mod ids;
 #[cfg(feature = "json")]
 mod json;
 mod membership;
-mod order;
 mod precaution;
 mod procedure;
 pub mod remedy;
@@ -30,19 +27,16 @@ mod selection;
 mod shared;
 mod state;
 
-pub use code::{Rule, Severity};
+pub use code::{Code, Severity};
 pub use difference::{EntryFields, Field, StateDifference, StateFields};
 pub use durability::Durability;
 pub use entry::{
     AppendInstant, AppendTime, Entry, EntryExtra, EntryHead, EntryKind, HeadRun, TimeForm, Zone,
 };
-#[doc(hidden)]
-pub use fault::KnownFaults;
 pub use fault::{Fault, FaultKind, IoError, Place};
-pub use fault_code::Code;
 pub use finding::Finding;
 #[doc(hidden)]
-pub use finding::StoredFinding;
+pub use finding::{KnownFindings, StoredFinding};
 pub use findings::Findings;
 #[doc(hidden)]
 pub use flat_entry::{AsEntryRef, EntryRanges, EntryRef, FlatEntry};
@@ -52,8 +46,6 @@ pub use json::{HardStateView, SnapshotView, VoteView};
 #[doc(hidden)]
 pub use membership::{Dialect, Memberships, NodeIds};
 pub use membership::{Server, Suffrage};
-#[doc(hidden)]
-pub use order::Order;
 pub use remedy::Remedy;
 pub use selection::{Selection, SelectionError};
 pub use shared::SharedBytes;

@@ -86,7 +86,7 @@ pub enum Dialect {
 #[doc(hidden)]
 impl Dialect {
     /// Whether a forced recovery appends a configuration of term 1, whatever came before.
-    pub fn forces_configurations(self) -> bool {
+    pub(crate) fn forces_configurations(self) -> bool {
         self == Dialect::Dqlite
     }
 

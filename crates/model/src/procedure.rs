@@ -29,8 +29,6 @@ pub struct Procedure {
     pub because: Option<&'static str>,
     /// What its actions give up, if that is less than `loses` implies.
     pub(crate) losses: Option<Losses>,
-    /// What the calls of earlier releases return for it.
-    pub(crate) released: Option<Remedy>,
 }
 
 /// One thing to do: a sentence, a shell command, or both.
@@ -82,7 +80,6 @@ impl Procedure {
             needs_backup: false,
             because: None,
             losses: None,
-            released: None,
         }
     }
 
@@ -142,11 +139,6 @@ impl Procedure {
 
     pub fn losing(self, lost: Lost) -> Procedure {
         Procedure { lost: vec![lost], ..self }
-    }
-
-    /// For a procedure that an earlier release returned as a variant of its own.
-    pub fn released_as(self, variant: Remedy) -> Remedy {
-        Procedure { released: Some(variant), ..self }.into()
     }
 }
 

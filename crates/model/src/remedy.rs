@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use crate::{FaultKind, IndexRange, LogIndex, TimeForm};
 
-#[doc(hidden)]
-pub use crate::compat::Remedies;
 pub use crate::procedure::{Procedure, ProcedureStep};
 pub use crate::{precaution::Precaution, procedure::Word};
 
@@ -90,29 +88,6 @@ pub enum Remedy {
     BackUpAll,
     /// What only one server or library needs.
     Procedure(Box<Procedure>),
-    // Only the calls of earlier releases return these, in the place of a procedure.
-    #[doc(hidden)]
-    AddMemberAgain,
-    #[doc(hidden)]
-    NewMember { is_only_member: bool },
-    #[doc(hidden)]
-    NewReplica,
-    #[doc(hidden)]
-    RebuildReplica,
-    #[doc(hidden)]
-    RemoveStore,
-    #[doc(hidden)]
-    WriteCurrent(PathBuf),
-    #[doc(hidden)]
-    MemberFromStore { command: &'static str, store: PathBuf, peer: String, applied: LogIndex },
-    #[doc(hidden)]
-    DeleteTextLogs(PathBuf),
-    #[doc(hidden)]
-    Refill { dir: PathBuf, metadata: Option<(crate::Term, u64)> },
-    #[doc(hidden)]
-    WriteYaml(PathBuf),
-    #[doc(hidden)]
-    RejoinSwarm,
 }
 
 /// What a repair does about one fault.
@@ -329,8 +304,6 @@ impl Remedy {
             R::WriteNodeId(..) => "write-node-id",
             R::KeepOne => "keep-one",
             R::BackUpAll => "back-up-all",
-            // The others stand for a procedure, which has the name.
-            _ => "unknown",
         }
     }
 
@@ -365,29 +338,17 @@ impl Remedy {
             | R::NameOne(_)
             | R::RenameSegments
             | R::WriteNodeId(..)
-            | R::WriteYaml(_)
-            | R::WriteCurrent(_)
-            | R::DeleteTextLogs(_)
             | R::FindNames => Loss::Nothing,
             R::Rejoin(Rejoin { is_only_voter: Some(false), .. })
-            | R::RestoreFile(_, _, WithoutBackup::Rejoin)
-            | R::Refill { .. }
-            | R::NewReplica
-            | R::RebuildReplica
-            | R::RemoveStore => Loss::OwnCopy,
+            | R::RestoreFile(_, _, WithoutBackup::Rejoin) => Loss::OwnCopy,
             R::Rejoin(Rejoin { is_only_voter: Some(true), .. })
             | R::RestoreFile(..)
             | R::RestoreLog
             | R::Start(_)
             | R::StartOnSnapshot(..)
-            | R::MemberFromStore { .. }
-            | R::NewMember { is_only_member: true }
             | R::RestoreOrContinue => Loss::LaterWrites,
             R::Rejoin(Rejoin { is_only_voter: None, .. })
             | R::KeepAndRejoin { .. }
-            | R::AddMemberAgain
-            | R::RejoinSwarm
-            | R::NewMember { is_only_member: false }
             | R::StartAfterLeader { has_other_voters: false } => Loss::OwnCopyOrLaterWrites,
         }
     }
@@ -415,7 +376,7 @@ impl Lost {
 }
 
 /// The remedy of a finding, and the store to which it applies.
-#[derive(Clone, Debug, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Advice {
     /// What to do.
@@ -429,17 +390,6 @@ pub struct Advice {
     pub new_id: Option<&'static [&'static str]>,
     /// Whether the finding's message should still get the remedy added.
     is_untold: bool,
-    /// In a released view: the procedure for which `remedy` stands.
-    pub(crate) procedure: Option<Box<Procedure>>,
-}
-
-/// A released view equals the advice that a caller makes of its remedy.
-impl PartialEq for Advice {
-    fn eq(&self, other: &Advice) -> bool {
-        let Advice { remedy, subject, lost, is_untold, new_id: _, procedure: _ } = self;
-        (remedy, subject, lost, is_untold)
-            == (&other.remedy, &other.subject, &other.lost, &other.is_untold)
-    }
 }
 
 impl Advice {
@@ -454,13 +404,12 @@ impl Advice {
             Remedy::Procedure(ref procedure) => procedure.lost.clone(),
             Remedy::Start(last)
             | Remedy::Repair(RepairEffect::Reaches(last))
-            | Remedy::StartOnSnapshot(_, last)
-            | Remedy::MemberFromStore { applied: last, .. } => {
+            | Remedy::StartOnSnapshot(_, last) => {
                 vec![Lost::After(last)]
             }
             _ => Vec::new(),
         };
-        Advice { remedy, subject, lost, new_id: None, is_untold: false, procedure: None }
+        Advice { remedy, subject, lost, new_id: None, is_untold: false }
     }
 
     /// Whether its finding's message is still to get it added.

@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
 
 use crate::{
-    Code, Dialect, EntryHead, EntryKind, Fault, FaultKind, Findings, GroupId, HardState, HeadRun,
+    Code, Dialect, EntryHead, EntryKind, FaultKind, Finding, Findings, GroupId, HardState, HeadRun,
     IndexRange, LogId, LogIndex, LogState, Place, Severity, Term,
 };
 
@@ -378,7 +378,7 @@ impl<'s> Checker<'s> {
         }
     }
 
-    fn missing_purge_record(&self, first: &EntryHead) -> Fault {
+    fn missing_purge_record(&self, first: &EntryHead) -> Finding {
         let message = format!(
             "the log begins at {}, but no purge of earlier entries is recorded: the application \
              looks for entry 1 and fails to start",
@@ -389,7 +389,7 @@ impl<'s> Checker<'s> {
         self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(first))
     }
 
-    fn gap_after_snapshot(&self, snapshot: LogId, first: &EntryHead) -> Fault {
+    fn gap_after_snapshot(&self, snapshot: LogId, first: &EntryHead) -> Finding {
         let message = format!(
             "the log begins at {}, but its snapshot ends at {}: entries between them are missing",
             first.index, snapshot.index
@@ -401,7 +401,7 @@ impl<'s> Checker<'s> {
 
     /// The fault for a log that begins late without a snapshot. The earlier entries are known to be
     /// missing only if raftlog has looked for snapshots, and no purge record explains their absence.
-    fn missing_snapshot(&self, first: &EntryHead, is_explained: bool) -> Fault {
+    fn missing_snapshot(&self, first: &EntryHead, is_explained: bool) -> Finding {
         let (code, reason) = if self.surroundings.snapshots_in_view && !is_explained {
             (Code::GAP_AFTER_SNAPSHOT, "no snapshot covers the earlier entries")
         } else {
@@ -533,7 +533,7 @@ impl<'s> Checker<'s> {
                 value: head.payload_len_bytes,
                 limit: self.surroundings.payload_bytes_max,
             };
-            findings.push(self.with_entry(Fault::new(Code::OVERSIZED_ENTRY, kind), head));
+            findings.push(self.with_entry(Finding::new(Code::OVERSIZED_ENTRY, kind), head));
         }
         if head.kind == EntryKind::Unknown {
             let message = match head.kind_code {
@@ -834,9 +834,9 @@ impl<'s> Checker<'s> {
         message: String,
         values: Values,
         head: Option<&EntryHead>,
-    ) -> Fault {
+    ) -> Finding {
         let Values { expected, found } = values;
-        let fault = Fault::new(code, FaultKind::Broken { message, expected, found });
+        let fault = Finding::new(code, FaultKind::Broken { message, expected, found });
         match head {
             Some(head) => self.with_entry(fault, head),
             None => fault.in_group(&self.group),
@@ -844,7 +844,7 @@ impl<'s> Checker<'s> {
     }
 
     /// Adds the index and term at which the log ends, and the last entry's location if it is known.
-    fn with_log_end(&self, fault: Fault, end: LogId, place_of: &PlaceOf<'_>) -> Fault {
+    fn with_log_end(&self, fault: Finding, end: LogId, place_of: &PlaceOf<'_>) -> Finding {
         let fault = fault.at_index(end.index).at_term(end.term);
         let find_place = || if self.previous == Some(end) { place_of(end.index) } else { None };
         match self.previous_place.clone().or_else(find_place) {
@@ -853,7 +853,7 @@ impl<'s> Checker<'s> {
         }
     }
 
-    fn with_entry(&self, fault: Fault, head: &EntryHead) -> Fault {
+    fn with_entry(&self, fault: Finding, head: &EntryHead) -> Finding {
         let fault = fault.in_group(&self.group).at_index(head.index).at_term(head.term);
         match &head.place {
             Some(place) => fault.at(place.clone()),

@@ -161,7 +161,7 @@ where
                 let copied =
                     catch_up::<T, K, S>(fastlog, &group, own, &mut hook, &mut progress).await;
                 appended_from
-                    .insert(id.clone(), copied.map_err(|error| export.with_way_out(error))?);
+                    .insert(id.clone(), copied.map_err(|error| export.with_next_step(error))?);
                 continue;
             }
             let direction = Direction::Export(appended_from.remove(id));

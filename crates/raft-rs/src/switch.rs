@@ -557,7 +557,7 @@ fn export<S: WritableStorage, E: Display>(
         for ((id, log), store) in groups.iter().zip(&mut stores) {
             progress.begin(work, id);
             catch_up(log, (store, path), &mut progress)
-                .map_err(|error| export.with_way_out(error))?;
+                .map_err(|error| export.with_next_step(error))?;
         }
     }
     export.finish()

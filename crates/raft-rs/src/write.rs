@@ -139,7 +139,7 @@ impl LogStore {
         }
         // The commit index is meant for the new entries, so it must not protect those that they replace.
         let mut lowering = Batch::new();
-        self.group.set_commit(&mut lowering, Some(replaced_commit))?;
+        self.group.set_commit(&mut lowering, Some(replaced_commit));
         let _completes_before_the_entries = self.group.submit_held(lowering, Ack::Written)?;
         self.submit_part(entries, Some(&hard))
     }
@@ -227,7 +227,7 @@ impl LogStore {
             return Ok(None);
         }
         let mut batch = Batch::new();
-        self.group.set_commit(&mut batch, commit)?;
+        self.group.set_commit(&mut batch, commit);
         Ok(Some(batch))
     }
 
@@ -374,7 +374,7 @@ impl LogStore {
         batch.compact(group.number(), log_id(last.0, term.0), AppliedAndSynced::through(last));
         // raft-rs does not start with a commit index before its log.
         if group.state().hard.commit < Some(last) {
-            group.set_commit(&mut batch, Some(last))?;
+            group.set_commit(&mut batch, Some(last));
         }
         Ok(Some(batch))
     }

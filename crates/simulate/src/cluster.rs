@@ -102,7 +102,7 @@ mod tests {
         let mut history = History::new(promise_of(&mode, 8));
         let id = GroupId::named("g");
         let mut accept = |change| {
-            let op = history.accept_changes(vec![(id.clone(), change)]);
+            let op = history.accept(vec![(id.clone(), change)]);
             history.acknowledge(op, Duration::from_millis(1));
         };
         accept(Change::Create);

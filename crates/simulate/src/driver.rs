@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::check::Check;
 use crate::engine::{self, QUEUE_ENTRIES};
 use crate::latency::DiskTimes;
-use crate::mode::{Flushing, Mode, Order};
+use crate::mode::{Flushing, Mode, Strategy};
 use crate::options::Stop;
 use crate::oracle::{Change, Changes, FailedCheck, History, OpNumber, promise_of};
 use crate::recording::{Record, Recorder};
@@ -38,7 +38,7 @@ impl LateOperation {
         *self = match std::mem::take(self) {
             LateOperation::Waiting(log, changes) => {
                 let batch = engine::encode(&log, &changes);
-                let op = history.accept_changes(changes);
+                let op = history.accept(changes);
                 LateOperation::Submitted(op, batch.and_then(|batch| log.submit(batch)))
             }
             other => other,
@@ -325,7 +325,7 @@ impl Run {
     /// Whether the log acknowledges operations, and shows them to readers, only when they are
     /// durable.
     fn shows_only_durable(&self) -> bool {
-        (self.mode.durability, self.mode.order) == (Durability::High, Order::DiskFirst)
+        (self.mode.durability, self.mode.order) == (Durability::High, Strategy::DiskFirst)
     }
 
     /// Splits off the last operation if it can be a [`LateOperation`], submitted while the others
@@ -374,7 +374,7 @@ impl Run {
             LateOperation::Submitted(op, ticket) => (op, ticket?),
             // The other operations needed no sync, so the late one was not submitted yet.
             LateOperation::Waiting(log, changes) => {
-                let op = self.recorder.notes().history.accept_changes(changes.clone());
+                let op = self.recorder.notes().history.accept(changes.clone());
                 (op, log.submit(engine::encode(&log, &changes)?)?)
             }
         };

@@ -16,7 +16,7 @@ use crate::case::Case;
 use crate::check::Check;
 use crate::engine::{self, recover};
 use crate::explore::{Budget, Watch, explore};
-use crate::mode::Order;
+use crate::mode::Strategy;
 use crate::options::Options;
 use crate::oracle::FailedCheck;
 use crate::outcome::FaultResult;
@@ -259,7 +259,7 @@ pub fn try_failing_calls(
     let mut tried = TriedFaults::default();
     let steps = options.plan();
     let mut faults = possible_faults(&record_run(options, config, &steps).trace);
-    if (config.mode.durability, config.mode.order) != (Durability::High, Order::DiskFirst) {
+    if (config.mode.durability, config.mode.order) != (Durability::High, Strategy::DiskFirst) {
         // The seed depends on the number of faults, because otherwise all modes would leave out the
         // same ones.
         let mut dice = Dice::new(options.seed.part(faults.len() as u64));

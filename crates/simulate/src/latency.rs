@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::outcome::DiskShape;
-use raftlog_model::{IoError, Order};
+use raftlog_model::IoError;
 use raftlog_vfs::{Clock, OpenMode, Vfs, VfsFile};
 
 /// The bytes of each write that is timed.
@@ -19,7 +19,7 @@ const TIMED_SYNCS: u64 = 64;
 
 /// How long each call takes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DiskTimes {
+pub(crate) struct DiskTimes {
     /// A write.
     pub write: Duration,
     /// A sync.
@@ -162,7 +162,7 @@ fn timed(clock: &dyn Clock, call: impl FnOnce() -> io::Result<()>) -> io::Result
 
 /// The median, but at least one microsecond, so that simulated time passes with every call.
 fn median(times: &mut [u64]) -> u64 {
-    times.order();
+    times.sort();
     times.get(times.len() / 2).copied().unwrap_or_default().max(1)
 }
 

@@ -14,7 +14,6 @@
 mod case;
 mod check;
 mod cluster;
-mod compat;
 mod describe;
 mod driver;
 mod engine;
@@ -28,6 +27,7 @@ mod mode;
 mod options;
 pub mod oracle;
 mod outcome;
+mod procedures;
 pub mod process;
 mod raft_fastlog;
 mod real_speed;
@@ -54,19 +54,16 @@ pub use jobs::{
     Cuts, FileTree, JobMoment, JobPaths, JobResult, TargetJob, copy_file_tree,
     cut_power_at_every_moment, moments_of_job, replay_job, save_image,
 };
-pub use latency::{DiskModel, DiskTimes, measure_disk};
-pub use mode::{Flushing, Mode, Order};
+pub use latency::{DiskModel, measure_disk};
+pub use mode::{Flushing, Mode, Strategy};
 pub use options::{Engine, IMAGES, Options, Stop};
 pub use outcome::{
     AckTimes, Bound, DiskShape, FaultResult, Finding, Flush, ModeResult, Outcome, Promise,
     Quantiles, Simulated, Summary, Windows, WorkloadShape,
 };
 pub use real_speed::SpeedTest;
-pub use replay::{Error, FirstBad, Found, Replayed, replay, replay_with_groups};
-pub use run::{Cases, Simulation, simulate, simulate_with, simulate_without_cases};
+pub use replay::{Error, FirstBad, Found, Replayed, replay};
+pub use run::{Cases, Simulation, simulate};
 pub use shape::{LogSample, Shape, ShapeText, StepList, busiest_second, sample_of, shape_of};
 pub use throughput::{CALLERS, estimated_entries_per_s};
 pub use worst_crash::WorstCrash;
-
-#[doc(hidden)]
-pub use crate::compat::root::*;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// The strategy: whether an operation reaches the disk before or after it becomes visible in
 /// memory.
-pub use raftlog_fastlog::policy::Strategy as Order;
+pub use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::policy::{BATCH_ENTRIES, BATCH_INTERVAL};
 use raftlog_model::Durability;
 
@@ -83,19 +83,19 @@ pub struct Mode {
     /// Durability level.
     pub durability: Durability,
     /// Strategy: disk first or memory first.
-    pub order: Order,
+    pub order: Strategy,
     /// Flush policy.
     pub flushing: Flushing,
 }
 
 impl Mode {
     /// Every combination of the given values, without duplicates. The strongest level comes first.
-    pub fn grid(levels: &[Durability], orders: &[Order], flushings: &[Flushing]) -> Vec<Mode> {
+    pub fn grid(levels: &[Durability], orders: &[Strategy], flushings: &[Flushing]) -> Vec<Mode> {
         let mut levels = levels.to_vec();
         levels.sort_unstable_by(|a, b| b.cmp(a));
         let mut grid = Vec::new();
         for durability in levels {
-            for order in Order::ALL.into_iter().filter(|order| orders.contains(order)) {
+            for order in Strategy::ALL.into_iter().filter(|order| orders.contains(order)) {
                 for flushing in flushings.iter().copied() {
                     let mode = Mode { durability, order, flushing };
                     if !grid.contains(&mode) {
@@ -109,9 +109,9 @@ impl Mode {
 
     /// The twelve modes that are tried by default: three levels, two strategies, two flush
     /// policies.
-    pub fn all() -> Vec<Mode> {
+    pub(crate) fn all() -> Vec<Mode> {
         let flushings = [Flushing::Immediate, Flushing::SMALL_BATCH];
-        Mode::grid(&Durability::ALL, &Order::ALL, &flushings)
+        Mode::grid(&Durability::ALL, &Strategy::ALL, &flushings)
     }
 
     /// The flags that select only this mode.
@@ -150,7 +150,7 @@ mod tests {
         assert_eq!(all[11].to_string(), "level -1, mem-first, batch:8,20");
         let twice = Mode::grid(
             &[Durability::Low, Durability::Low],
-            &Order::ALL,
+            &Strategy::ALL,
             &[Flushing::Immediate, Flushing::Immediate],
         );
         assert_eq!(twice.len(), 2);

@@ -14,6 +14,7 @@ use crate::cluster::ClusterResult;
 use crate::jobs::JobResult;
 use crate::options::Options;
 use crate::oracle::{AckStage, FailedCheck};
+use crate::procedures::replay_command;
 use crate::process::ProcessResult;
 use crate::replay::Replayed;
 use raftlog_model::{GroupId, LogIndex, Severity, Term};
@@ -378,7 +379,7 @@ impl Finding {
     ) -> Finding {
         Finding {
             case: Some(case.to_string()),
-            command: Some(crate::compat::replay_command(case, &mode, flags)),
+            command: Some(replay_command(case, &mode, flags)),
             ..Finding::new(failed_check, severity, mode)
         }
     }

@@ -23,9 +23,6 @@ use raftlog_model::Severity;
 use raftlog_vfs::sim::{Dice, Seed};
 use raftlog_vfs::{Clock, Vfs};
 
-#[doc(hidden)]
-pub use crate::compat::process::*;
-
 /// The longest a child runs before it is killed, in milliseconds.
 const LIFE_MS_MAX: u64 = 70;
 
@@ -244,7 +241,7 @@ impl Rounds {
                     while self.submitted.len() <= at {
                         self.submitted.extend(self.operations.next());
                     }
-                    history.accept_changes(self.submitted.get(at).cloned().unwrap_or_default());
+                    history.accept(self.submitted.get(at).cloned().unwrap_or_default());
                 }
                 ChildMessage::Acknowledged(number) => {
                     history.acknowledge(OpNumber(number.saturating_sub(round.task.from)), now);
@@ -362,7 +359,7 @@ mod tests {
             endless_steps(rounds.seed, &rounds.shape).flat_map(|step| step.operations().to_vec());
         for (number, operation) in (1..).zip(operations).skip(round.task.from) {
             reports.extend([ChildMessage::Submitting(number), ChildMessage::Acknowledged(number)]);
-            model.apply_changes(&operation);
+            model.apply(&operation);
             // The loss of an operation without an effect, such as a repeated snapshot, is invisible.
             if model.digest() != rounds.held.digest() {
                 break;

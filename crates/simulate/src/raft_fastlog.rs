@@ -49,7 +49,7 @@ pub fn plan(seed: Seed, shape: &Shape) -> Vec<Step> {
 /// A new log. It has one group, because the format cannot hold more.
 pub fn empty_log() -> Model {
     let mut model = Model::default();
-    model.apply_changes(&vec![(GroupId::Unnamed, Change::Create)]);
+    model.apply(&vec![(GroupId::Unnamed, Change::Create)]);
     model
 }
 
@@ -84,7 +84,7 @@ impl Planner<'_> {
         };
         let operation = |change| -> Changes { vec![(GroupId::Unnamed, change)] };
         let operations: Vec<Changes> = changes.into_iter().map(operation).collect();
-        operations.iter().for_each(|operation| self.model.apply_changes(operation));
+        operations.iter().for_each(|operation| self.model.apply(operation));
         Step::Submit(operations)
     }
 
@@ -306,13 +306,13 @@ pub fn read(disk: Disk) -> Result<Content, FailedCheck> {
     // R114: incomplete write. R115: damage. R116: missing files.
     let refuses =
         |code: Code| matches!(code, Code::TORN_WRITE | Code::DAMAGE | Code::MISSING_FILES);
-    if let Some(fault) = store.opening_faults().iter().find(|fault| refuses(fault.code)) {
+    if let Some(fault) = store.opening_findings().iter().find(|fault| refuses(fault.code)) {
         let place = fault.place.as_ref().map(|place| format!(", {place}")).unwrap_or_default();
         let message = format!("does not load: {fault}{place}");
         return Err(FailedCheck::new(Check::S01, message));
     }
     // R104 reports ghosts. `Reading::Loader` includes them, and `Reading::Meant` does not.
-    let has_ghosts = store.opening_faults().iter().any(|fault| fault.code == Code::GHOST);
+    let has_ghosts = store.opening_findings().iter().any(|fault| fault.code == Code::GHOST);
     let log = contents_of(&store).map_err(failed)?;
     let mut ghosts = Vec::new();
     if has_ghosts {

@@ -185,7 +185,7 @@ impl Recorder {
     pub fn begin_operation(&self, changes: &Changes) -> OpNumber {
         let mut notes = self.notes();
         notes.history.call_begins();
-        notes.history.accept_changes(changes.clone())
+        notes.history.accept(changes.clone())
     }
 
     /// Lets time pass between two calls to the log.

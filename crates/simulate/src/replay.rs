@@ -131,22 +131,12 @@ pub(crate) fn no_such_case(what: impl Into<String>) -> Error {
     Error::NoSuchCase { what: what.into() }
 }
 
-/// Replays a case, in the first mode and profile of `options`.
+/// Replays a case, in the first mode and profile of `options`. Also returns what the crash left of
+/// each group.
 ///
 /// # Errors
 /// When the run has no such moment, or the moment has no such image.
-pub fn replay(options: &Options, case: &Case) -> Result<Found, Error> {
-    replay_with_groups(options, case).map(|(found, _)| found)
-}
-
-/// Like [`replay`], and also returns what the crash left of each group.
-///
-/// # Errors
-/// As [`replay`].
-pub fn replay_with_groups(
-    options: &Options,
-    case: &Case,
-) -> Result<(Found, Vec<GroupLoss>), Error> {
+pub fn replay(options: &Options, case: &Case) -> Result<(Found, Vec<GroupLoss>), Error> {
     let options = Options { seed: case.seed, ..options.clone() };
     let config = config_of(&options, case)?;
     let record = record_run(&options, config, &options.steps_of(config));

@@ -86,28 +86,8 @@ impl Part {
 /// Simulates every mode under every profile. `watch` receives progress events. `row` receives each
 /// mode's result in order, as soon as all earlier modes have finished. If `watch` or
 /// [`Options::stop`] stops the simulation, the outcome holds the results so far and `complete` is
-/// false.
+/// false. The result also has the worst crash of each mode.
 pub fn simulate(
-    options: &Options,
-    clock: &dyn Clock,
-    watch: &mut dyn Observer,
-    row: &mut dyn FnMut(&ModeResult),
-) -> Outcome {
-    simulate_with(options, clock, watch, row, Cases::Described).outcome
-}
-
-/// Like [`simulate`], with [`Cases::Counted`].
-pub fn simulate_without_cases(
-    options: &Options,
-    clock: &dyn Clock,
-    watch: &mut dyn Observer,
-    row: &mut dyn FnMut(&ModeResult),
-) -> Outcome {
-    simulate_with(options, clock, watch, row, Cases::Counted).outcome
-}
-
-/// Like [`simulate`], and also returns the worst crash of each mode.
-pub fn simulate_with(
     options: &Options,
     clock: &dyn Clock,
     watch: &mut dyn Observer,
@@ -338,7 +318,10 @@ mod tests {
     use raftlog_vfs::sim::SimClock;
 
     fn is_complete(options: &Options, watch: &mut dyn Observer) -> bool {
-        simulate(options, &SimClock::new(), watch, &mut |_| {}).result.complete
+        simulate(options, &SimClock::new(), watch, &mut |_| {}, Cases::Described)
+            .outcome
+            .result
+            .complete
     }
 
     fn small() -> Options {

@@ -14,7 +14,7 @@ use crate::faults::{
     CLOSED_LOG_PROFILE, FaultKind, TriedFaults, try_failing_calls, try_faults_after_run,
     with_short_run,
 };
-use crate::mode::{Flushing, Mode, Order};
+use crate::mode::{Flushing, Mode, Strategy};
 use crate::options::Options;
 use crate::oracle::{Change, GroupContents};
 use crate::recording::{RunConfig, record_run};
@@ -60,14 +60,14 @@ enum Search {
 }
 
 /// A mode that flushes each operation at once.
-const fn mode(durability: Durability, order: Order) -> Mode {
+const fn mode(durability: Durability, order: Strategy) -> Mode {
     Mode { durability, order, flushing: Flushing::Immediate }
 }
 
-const STRICT: Mode = mode(High, Order::DiskFirst);
-const MID: Mode = mode(Mid, Order::DiskFirst);
-const LOW: Mode = mode(Low, Order::DiskFirst);
-const MEMORY: Mode = mode(High, Order::MemFirst);
+const STRICT: Mode = mode(High, Strategy::DiskFirst);
+const MID: Mode = mode(Mid, Strategy::DiskFirst);
+const LOW: Mode = mode(Low, Strategy::DiskFirst);
+const MEMORY: Mode = mode(High, Strategy::MemFirst);
 
 /// A workload that reuses purged segments. Each term rewrites entries 1 to 9, so older segments can
 /// be purged without a compaction. A reused file still contains its old frames. All frames have the

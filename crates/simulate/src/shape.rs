@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::oracle::{TERM_KEY, VOTE_KEYS};
 use crate::tally::Histogram;
-use raftlog_model::{GroupId, IndexRange, LogIndex, Order};
+use raftlog_model::{GroupId, IndexRange, LogIndex};
 use raftlog_store::{LogSource, StoreError};
 
 /// Maximum number of groups to take from a store. More would only spread the operations thinner.
@@ -94,17 +94,17 @@ pub struct StepList(BTreeSet<usize>);
 
 impl StepList {
     /// Whether the list is empty.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Whether a step is in the list.
-    pub fn contains(&self, step: usize) -> bool {
+    pub(crate) fn contains(&self, step: usize) -> bool {
         self.0.contains(&step)
     }
 
     /// A copy of the list with `steps` added.
-    pub fn with(&self, steps: Range<usize>) -> StepList {
+    pub(crate) fn with(&self, steps: Range<usize>) -> StepList {
         StepList(self.0.iter().copied().chain(steps).collect())
     }
 }
@@ -158,7 +158,7 @@ const UNNAMED: &str = "-";
 
 impl ShapeText {
     /// The part of `shape` that comes from a store.
-    pub fn of(shape: &Shape) -> ShapeText {
+    pub(crate) fn of(shape: &Shape) -> ShapeText {
         let (left_out, payload_max_bytes) = (StepList::default(), None);
         ShapeText(Shape { steps: 0, left_out, payload_max_bytes, ..shape.clone() })
     }
@@ -251,7 +251,7 @@ pub fn shape_of(store: &dyn LogSource, steps: usize) -> Result<Shape, StoreError
             sizes.add(head.payload_len_bytes.min(STORE_PAYLOAD_MAX_BYTES));
         }
     }
-    keys.order();
+    keys.sort();
     keys.dedup();
     keys.truncate(KEYS_MAX);
     let payload_bytes = representative_sizes(&sizes);

@@ -12,7 +12,6 @@ use crate::recording::{RunConfig, record_run};
 use crate::replay::judge_case;
 use crate::shape::Shape;
 use crate::tally::{Tally, Violation};
-use raftlog_model::Order;
 use raftlog_vfs::sim::{Choice, ImageNo};
 
 /// Maximum number of cases to shrink per mode for raft-fastlog, which fails many checks.
@@ -187,7 +186,7 @@ impl Search<'_> {
         let mut others: Vec<(usize, ImageNo)> =
             (0..image_count).map(ImageNo).map(|other| (count_losses(other), other)).collect();
         others.retain(|(other_losses, _)| *other_losses < losses);
-        others.order();
+        others.sort();
         others.truncate(OTHER_IMAGES_MAX);
         let cases =
             others.into_iter().map(|(_, other)| Case { image: Some(other), ..small.case.clone() });

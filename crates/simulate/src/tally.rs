@@ -338,7 +338,7 @@ fn violation_finding(options: &Options, config: RunConfig, violation: &Violation
 mod tests {
     use super::*;
     use crate::latency::DiskModel;
-    use crate::mode::Order;
+    use crate::mode::Strategy;
     use crate::run::simulate;
     use raftlog_model::Durability;
     use raftlog_model::event::Unobserved;
@@ -394,10 +394,17 @@ mod tests {
         let (hdd, ssd) = ((DiskModel::Hdd, 0x16c12eb, 400), (DiskModel::Ssd, 0x1eef, 50));
         for (disk, seed, bound_max_ms) in [hdd, ssd, (DiskModel::Nvme, 0x7f3a, 30)] {
             let flushings = [Flushing::Immediate, Flushing::SMALL_BATCH];
-            let modes = Mode::grid(&[Durability::High], &[Order::MemFirst], &flushings);
+            let modes = Mode::grid(&[Durability::High], &[Strategy::MemFirst], &flushings);
             let few = Options { faults: false, images: 4, modes, ..Options::default() };
             let options = Options { disk, seed: Seed(seed), ..few };
-            let outcome = simulate(&options, &SimClock::new(), &mut Unobserved, &mut |_| {});
+            let outcome = simulate(
+                &options,
+                &SimClock::new(),
+                &mut Unobserved,
+                &mut |_| {},
+                crate::Cases::Described,
+            )
+            .outcome;
             assert_eq!(outcome.result.modes.len(), 2);
             for mode in outcome.result.modes {
                 assert_eq!(mode.violations, 0, "{mode:?}");

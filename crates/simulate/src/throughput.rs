@@ -92,7 +92,7 @@ pub fn pace(mode: &Mode, times: DiskTimes) -> Result<Pace, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mode::{Flushing, Order};
+    use crate::mode::{Flushing, Strategy};
     use raftlog_model::Durability::{self, High, Low, Mid};
 
     #[test]
@@ -101,7 +101,7 @@ mod tests {
             let mode = Mode { durability, order, flushing };
             pace(&mode, DiskModel::Nvme.times()).expect("a sound log").entries_per_s()
         };
-        for order in Order::ALL {
+        for order in Strategy::ALL {
             for flushing in [Flushing::Immediate, Flushing::SMALL_BATCH] {
                 let [strict, mid, low] = [High, Mid, Low].map(|level| rate(level, order, flushing));
                 let name = format!("{order:?} {flushing}: {strict} {mid} {low}");
@@ -111,8 +111,8 @@ mod tests {
                 assert!(strict > 20_000, "{name}");
             }
         }
-        let [disk_first, mem_first] =
-            [Order::DiskFirst, Order::MemFirst].map(|order| rate(High, order, Flushing::Immediate));
+        let [disk_first, mem_first] = [Strategy::DiskFirst, Strategy::MemFirst]
+            .map(|order| rate(High, order, Flushing::Immediate));
         assert!(disk_first < mem_first);
     }
 }

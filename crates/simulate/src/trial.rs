@@ -257,11 +257,11 @@ impl Continuation {
         let mut operations = Vec::new();
         if model.groups().len() == 0 {
             operations.push(vec![(GroupId::named("new"), Change::Create)]);
-            model.apply_changes(&operations[0]);
+            model.apply(&operations[0]);
         }
         let append = |(id, held)| vec![(id, Change::Append(vec![next_entry(&held)]))];
         let appends: Vec<Changes> = model.state().into_iter().map(append).collect();
-        appends.iter().for_each(|changes| model.apply_changes(changes));
+        appends.iter().for_each(|changes| model.apply(changes));
         operations.extend(appends);
         Continuation { operations, digest: model.digest() }
     }
@@ -281,10 +281,10 @@ impl Continuation {
             ..entry.clone()
         };
         let changes = vec![(id.clone(), Change::Append(entries.iter().map(other).collect()))];
-        if !model.admits_changes(&changes) {
+        if !model.admits(&changes) {
             return None;
         }
-        model.apply_changes(&changes);
+        model.apply(&changes);
         Some(Continuation { operations: vec![changes], digest: model.digest() })
     }
 

@@ -105,9 +105,9 @@ pub fn without_invalid_operations(
     steps: impl IntoIterator<Item = Step>,
 ) -> Vec<Step> {
     let mut fits = |changes: &Changes| {
-        let fits = !changes.is_empty() && log.admits_changes(changes);
+        let fits = !changes.is_empty() && log.admits(changes);
         if fits {
-            log.apply_changes(changes);
+            log.apply(changes);
         }
         fits
     };
@@ -158,7 +158,7 @@ struct Planner {
 impl Planner {
     fn create(&mut self, group: &GroupId) -> Step {
         let changes = vec![(group.clone(), Change::Create)];
-        self.model.apply_changes(&changes);
+        self.model.apply(&changes);
         Step::Submit(vec![changes])
     }
 
@@ -193,7 +193,7 @@ impl Planner {
         let mut operations = Vec::new();
         for change in self.in_parts(hard) {
             let operation = vec![(id.clone(), change)];
-            self.model.apply_changes(&operation);
+            self.model.apply(&operation);
             operations.push(operation);
         }
         Step::Submit(operations)
@@ -220,7 +220,7 @@ impl Planner {
                 self.change(&id)
             };
             let planned: Changes = planned.into_iter().map(|change| (id.clone(), change)).collect();
-            self.model.apply_changes(&planned);
+            self.model.apply(&planned);
             changes.extend(planned);
         }
         changes
@@ -306,7 +306,7 @@ impl Planner {
         } else {
             self.in_parts(hard).into_iter().for_each(put);
         }
-        self.model.apply_changes(&changes);
+        self.model.apply(&changes);
         changes
     }
 
@@ -514,7 +514,7 @@ mod tests {
                     markers += usize::from(changes.iter().any(marked));
                 }
                 for changes in step.operations() {
-                    model.apply_changes(changes);
+                    model.apply(changes);
                     for id in shape.groups.iter().filter(|id| shape.is_driven_like_raft_node(id)) {
                         let Some(group) = model.group(id) else { continue };
                         let hard = &group.state.hard;
@@ -555,7 +555,7 @@ mod tests {
             let steps = plan(Seed(seed), &Shape::usual(60));
             for (id, change) in steps.iter().flat_map(Step::operations).flatten() {
                 situations.extend(model.group(id).and_then(|group| situation(group, change)));
-                model.apply_changes(&vec![(id.clone(), change.clone())]);
+                model.apply(&vec![(id.clone(), change.clone())]);
             }
         }
         assert_eq!(situations.len(), 7, "{situations:?}");

@@ -26,7 +26,7 @@ pub struct WorstCrash {
 
 impl WorstCrash {
     /// Of two crashes that lost equally many entries, the one with more at stake ranks higher.
-    pub fn rank(&self) -> impl Ord + use<> {
+    pub(crate) fn rank(&self) -> impl Ord + use<> {
         (self.lost, !self.log_loaded, self.acknowledged)
     }
 

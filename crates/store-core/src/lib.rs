@@ -25,7 +25,6 @@
 pub mod api;
 pub mod app_files;
 pub mod codec;
-mod compat;
 pub mod containers;
 pub mod formats;
 pub mod io;

@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{StoreError, io_error};
 use crate::target::CHANGES_FOLDER;
-use raftlog_model::Order;
 use raftlog_store_core::formats::redb::described::ConfirmedLayout;
 use raftlog_vfs::{Fs, OpenMode, parent_of, read_exact_at};
 
@@ -29,7 +28,7 @@ pub use crate::io::paths::resolved;
 /// The version of the journals that this release writes, and the only one that it reads.
 pub const VERSION: u32 = 1;
 /// Enough for a change of about 100,000 files.
-pub const BYTES_MAX: u64 = 32 << 20;
+pub(crate) const BYTES_MAX: u64 = 32 << 20;
 /// No log lies deeper in its data directory than this.
 const DEPTH_MAX: usize = 5;
 
@@ -52,7 +51,7 @@ impl Status {
         [Status::Applying, Status::Applied, Status::Reverting, Status::Reverted];
 
     /// The extension of the journal's file.
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Status::Applying => "applying",
             Status::Applied => "applied",
@@ -305,7 +304,7 @@ pub fn all_in(fs: &dyn Fs, home: &Path) -> Result<Vec<Recorded>, StoreError> {
         journal.paths_mut().for_each(|path| path.0 = home.join(&**path).components().collect());
         changes.push(Recorded { home: home.clone(), number, status, journal });
     }
-    changes.order_by_key(|change| change.number);
+    changes.sort_by_key(|change| change.number);
     Ok(changes)
 }
 
@@ -324,7 +323,7 @@ pub fn concerning(fs: &dyn Fs, path: &Path) -> Result<Vec<Recorded>, StoreError>
     let above = [&written, &real].map(|path| path.ancestors().take(DEPTH_MAX + 1));
     let homes = above.into_iter().flatten().filter(|it| fs.list(&it.join(CHANGES_FOLDER)).is_ok());
     let mut homes: Vec<PathBuf> = homes.map(|home| resolved(fs, home)).collect();
-    homes.order();
+    homes.sort();
     homes.dedup();
     let mut changes = Vec::new();
     for home in homes {
@@ -352,7 +351,7 @@ fn read(fs: &dyn Fs, path: &Path) -> Result<Journal, StoreError> {
     let unusable = |why: String| StoreError::Unsupported {
         path: path.to_owned(),
         what: format!("the journal of an unfinished change cannot be used: {why}"),
-        way_out: format!(
+        next_step: format!(
             "use the release of raftlog that started the change, and leave the server stopped, \
              because some of its files may be in {}",
             parent_of(path).display()

@@ -21,8 +21,6 @@
     )
 )]
 
-#[allow(missing_docs)]
-mod compat;
 mod containers;
 mod formats;
 #[doc(hidden)]
@@ -45,21 +43,20 @@ pub use api::{
 };
 #[doc(hidden)]
 pub use api::{
-    ENCRYPTED_PAYLOADS, Examined, HASHICORP_MEMBERSHIPS, RedbOrigin, SUPERSEDED_RECORDS,
-    SinkOptions, Unread,
+    ENCRYPTED_PAYLOADS, HASHICORP_MEMBERSHIPS, RedbOrigin, SUPERSEDED_RECORDS, SinkOptions, Unread,
 };
 #[cfg(any(feature = "memory", test))]
 #[doc(hidden)]
 pub use formats::memory;
 #[doc(hidden)]
 pub use formats::{
-    GroupedStore, boltdb, d_engine, dgraph, embedded, etcd_wal, fastlog, has_own_name, raft_engine,
-    raft_fastlog, raft_wal, redb, rocksdb,
+    GroupedStore, boltdb, d_engine, dgraph, dqlite, embedded, etcd_wal, fastlog, has_own_name,
+    raft_engine, raft_fastlog, raft_wal, redb, rocksdb,
 };
 #[doc(hidden)]
 pub use io::prefetch as ahead;
 #[doc(hidden)]
-pub use io::shell::{quoted, quoted_path, shell_command, unused_name, with_suffix};
+pub use io::shell::{quoted, quoted_path, unused_name, with_suffix};
 #[doc(hidden)]
 pub use io::strict_reads::{FailedReads, with_strict_reads};
 #[doc(hidden)]
@@ -76,6 +73,6 @@ pub use servers::{Owner, Recognised};
 pub use target::{LogSink, SpaceEstimator};
 
 #[doc(hidden)]
-pub use api::{Barrier, BatchListener, Batches, EntryBatch, LogOrigin, Reach, StateMark, place_of};
+pub use api::follow;
 #[doc(hidden)]
-pub use compat::root::*;
+pub use api::{Barrier, BatchListener, Batches, EntryBatch, LogOrigin, Reach, StateMark, place_of};

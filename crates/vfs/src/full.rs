@@ -36,7 +36,7 @@ impl FullDisk {
     }
 
     /// Bytes by which files may still grow.
-    pub fn left_bytes(&self) -> u64 {
+    pub(crate) fn left_bytes(&self) -> u64 {
         self.left_bytes.load(Ordering::SeqCst)
     }
 }

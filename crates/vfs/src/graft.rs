@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::{
     FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner, Vfs,
-    VfsFile, Writers, append_components, parent_of,
+    VfsFile, Writers, parent_of, without_dots,
 };
 
 /// See the [module](self). A list of the grafted directory has the real paths of its files, so that a
@@ -42,7 +42,7 @@ impl Graft {
         let resolved =
             below.canonicalize(parent_of(place))?.join(place.file_name().unwrap_or_default());
         let working_dir = below.canonicalize(Path::new(".")).unwrap_or_default();
-        let places = [absolute(&working_dir, place), resolved];
+        let places = [without_dots(&working_dir, place), resolved];
         Ok(Graft { below, working_dir, places, target: target.to_owned(), is_revealing: false })
     }
 
@@ -55,7 +55,7 @@ impl Graft {
 
     /// The rest of a path that leads through the graft.
     fn inside(&self, path: &Path) -> Option<PathBuf> {
-        let path = absolute(&self.working_dir, path);
+        let path = without_dots(&self.working_dir, path);
         self.places.iter().find_map(|place| Some(path.strip_prefix(place).ok()?.to_owned()))
     }
 
@@ -72,12 +72,6 @@ impl Graft {
     fn graft_in(&self, dir: &Path) -> Option<PathBuf> {
         Some(dir.join(self.places.first()?.file_name()?)).filter(|path| self.is_graft(path))
     }
-}
-
-fn absolute(working_dir: &Path, path: &Path) -> PathBuf {
-    let mut absolute = if path.is_absolute() { "/".into() } else { working_dir.to_owned() };
-    append_components(&mut absolute, path.components());
-    absolute
 }
 
 /// Passes calls on, with the real path in the place of their first argument.

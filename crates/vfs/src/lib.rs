@@ -13,9 +13,6 @@ compile_error!(
     "raftlog and FastLog need a Unix system, such as Linux or macOS. On Windows, use WSL."
 );
 
-#[cfg(all(unix, any(feature = "sim", test)))]
-#[doc(hidden)]
-mod compat;
 #[doc(hidden)]
 pub mod full;
 #[doc(hidden)]
@@ -33,9 +30,7 @@ pub mod sim;
 pub mod view;
 
 #[doc(hidden)]
-pub use own_folders::{
-    CHANGES_FOLDER, LOST_AND_FOUND, has_file_system_name, is_file_system_folder,
-};
+pub use own_folders::{CHANGES_FOLDER, has_file_system_name, is_file_system_folder};
 
 /// Finds out whether a large buffer of `bytes` can be allocated now. A failed allocation would end
 /// the process at once, with its unfinished files in place.
@@ -537,6 +532,13 @@ pub fn create_dirs(vfs: &dyn Vfs, dir: &Path) -> io::Result<()> {
 #[doc(hidden)]
 pub fn parent_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Where `path` leads from `working_dir` if it has no links. No file system is asked.
+fn without_dots(working_dir: &Path, path: &Path) -> PathBuf {
+    let mut place = if path.is_absolute() { "/".into() } else { working_dir.to_owned() };
+    append_components(&mut place, path.components());
+    place
 }
 
 /// Appends `components` to a path that has no symbolic links, so `..` can just pop a name.

@@ -113,15 +113,6 @@ impl Overlay {
         Overlay { below, state: Arc::default() }
     }
 
-    /// Size of the pages that the overlay keeps in memory.
-    pub fn held_bytes(&self) -> u64 {
-        let state = self.state();
-        let nodes = state.changes.values().flatten();
-        let held_bytes =
-            |node: &Node| if let Node::File(file) = node { file.held_bytes() } else { 0 };
-        nodes.map(held_bytes).sum()
-    }
-
     /// Removes whatever is at `path`, also a directory with contents.
     #[doc(hidden)]
     pub fn hide(&self, path: &Path) -> io::Result<()> {

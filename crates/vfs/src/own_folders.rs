@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::{FileKind, Fs, parent_of};
 
 /// The folder in which fsck puts orphaned files. Only root can read it.
-pub const LOST_AND_FOUND: &str = "lost+found";
+const LOST_AND_FOUND: &str = "lost+found";
 
 /// The folder of a node in which raftlog prepares its changes, and keeps the files that they replace.
 pub const CHANGES_FOLDER: &str = ".raftlog";

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::graft::Covered;
 use crate::{
     FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner, Vfs,
-    VfsFile, Writers, append_components, parent_of,
+    VfsFile, Writers, append_components, parent_of, without_dots,
 };
 
 /// What a [`View`] shows at a path.
@@ -64,7 +64,7 @@ impl View {
         let resolved = self.below.canonicalize(root)?;
         let in_parent = self.below.canonicalize(parent_of(root))?;
         let in_parent = root.file_name().map(|name| in_parent.join(name));
-        for spelling in in_parent.into_iter().chain([self.absolute(root)]) {
+        for spelling in in_parent.into_iter().chain([without_dots(&self.working_dir, root)]) {
             self.spellings.push((spelling, resolved.clone()));
         }
         Ok(resolved)
@@ -104,14 +104,8 @@ impl View {
         self.takes_locks = false;
     }
 
-    fn absolute(&self, path: &Path) -> PathBuf {
-        let mut absolute = if path.is_absolute() { "/".into() } else { self.working_dir.clone() };
-        append_components(&mut absolute, path.components());
-        absolute
-    }
-
     fn key(&self, path: &Path) -> PathBuf {
-        let path = self.absolute(path);
+        let path = without_dots(&self.working_dir, path);
         let respelled = |(spelling, root): &(PathBuf, PathBuf)| {
             Some(root.iter().chain(path.strip_prefix(spelling).ok()?).collect())
         };

@@ -3,8 +3,8 @@
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use raftlog::model::{Fault, FaultKind};
-use raftlog::store::open::open;
+use crate::opening::open;
+use raftlog::model::{FaultKind, Finding};
 use raftlog::store::{Level, OpenOptions, StoreError};
 use raftlog::vfs::sim::SimClock;
 
@@ -43,21 +43,21 @@ fn fix_records(block: &mut [u8]) {
     }
 }
 
-fn faults(input: &Input) -> Vec<Fault> {
+fn faults(input: &Input) -> Vec<Finding> {
     let Some(fs) = create_files(input) else { return Vec::new() };
     let path = Path::new(ROOT).join(&input.store_path);
     let checked = open(&fs, &SimClock::new(), &path, &OpenOptions::default())
         .and_then(|opened| opened.store.check(Level::Full, &mut |_| ControlFlow::Continue(())));
     match checked {
-        Ok(checked) => checked.faults,
+        Ok(checked) => checked.findings,
         Err(StoreError::Fault(fault)) => vec![*fault],
         Err(_) => Vec::new(),
     }
 }
 
 /// Replaces the stored checksum that `fault` objects to.
-fn fix_block(input: &mut Input, fault: &Fault) -> Option<()> {
-    let FaultKind::Checksum { expected, found, .. } = &fault.kind else { return None };
+fn fix_block(input: &mut Input, fault: &Finding) -> Option<()> {
+    let FaultKind::Checksum { expected, found, .. } = &fault.facts else { return None };
     let bytes_of = |hex| Some(u32::from_str_radix(hex, 16).ok()?.to_le_bytes());
     let (stored, computed, place) = (bytes_of(expected)?, bytes_of(found)?, fault.place.as_ref()?);
     let is_table = |name: &str| name.ends_with(".sst") && place.file.ends_with(name);

@@ -21,7 +21,7 @@ fn number(group: u32) -> GroupNo {
 pub(super) fn open(setup: &Setup<'_>, new_groups: u32) -> Result<Box<dyn Log>, Error> {
     let level = Some(if setup.syncs { Durability::High } else { Durability::Mid });
     let options = Options { level, segment_bytes: Some(setup.segment_bytes), ..Options::default() };
-    let options = setup.disk_bytes.map_or(options.into(), |bytes| options.with_size_limit(bytes));
+    let options = Options { size_limit: setup.disk_bytes, ..options };
     let (fs, clock) = (Arc::clone(setup.fs), Arc::clone(setup.clock));
     let log = options.beside_other_logs().open_or_create(fs, clock, setup.dir).map_err(failed)?;
     for group in 0..new_groups {

@@ -47,7 +47,7 @@ pub struct Outcome {
 
 impl Outcome {
     /// The outcome of a cell that cannot be measured, with the reason.
-    pub fn refused(reason: String) -> Outcome {
+    pub(crate) fn refused(reason: String) -> Outcome {
         Outcome { not_measured: Some(reason), ..Outcome::default() }
     }
 }
@@ -57,7 +57,7 @@ impl Outcome {
 ///
 /// # Errors
 /// When the engine or the system fails.
-pub fn measure(
+pub(crate) fn measure(
     fs: &Arc<dyn Fs>,
     clock: &Arc<dyn Clock>,
     dir: &Path,

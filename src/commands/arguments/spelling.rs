@@ -166,7 +166,7 @@ fn is_path(word: &OsStr, line: &Line, lacks_path: bool) -> bool {
     let is_list =
         word.to_str().is_some_and(|it| it.split(',').all(|name| Consent::named(name).is_some()));
     let exists = || Path::new(word).exists();
-    // Released versions of `recover` took no value, so a node called `vote` remains a node.
+    // The flag of `recover` needs no value, so a node called `vote` remains a node.
     if line.grammar.command == "recover" {
         return !is_list || exists();
     }

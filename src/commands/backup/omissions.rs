@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::backup::{self, BackupResult, is_needed_by_server};
 use crate::commands::backup::Resolved;
 use crate::model::remedy::Remedy;
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::{Code, Finding, Findings, Severity};
 use crate::store::{Recognised, unused_name};
 use crate::ui::opening::is_stream;
 use crate::ui::quote::exclude_flag;
@@ -29,7 +29,7 @@ pub(super) fn offer_exclusion(
     let Resolved { path, dest, .. } = arguments;
     let resolved = session.fs.canonicalize(path).unwrap_or_default();
     let left_out = findings.iter().filter(|finding| {
-        finding.code == Rule::STRAY_FILES && finding.severity == Severity::Warning
+        finding.code == Code::STRAY_FILES && finding.severity == Severity::Warning
     });
     let below = left_out.filter_map(|finding| {
         let file = finding.file()?;
@@ -99,7 +99,7 @@ pub(super) fn note_scope(
     answer: &mut Answer<BackupResult>,
 ) {
     let is_note = |finding: &Finding| {
-        finding.code == Rule::GAP_AFTER_SNAPSHOT && finding.severity == Severity::Info
+        finding.code == Code::GAP_AFTER_SNAPSHOT && finding.severity == Severity::Info
     };
     let has_files_beside = done.description.store == done.description.path
         && done.provenance.scope.as_ref().is_some_and(|scope| !scope.left_out.is_empty());

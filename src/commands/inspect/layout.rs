@@ -57,8 +57,8 @@ fn layout_of(store: &dyn Store) -> std::result::Result<Option<PrintedLayout>, St
         Some(Err(why)) => {
             let path = store.files().first().map(|file| file.path.clone()).unwrap_or_default();
             let what = format!("the layout that the application supplied is invalid: {why}");
-            let way_out = "correct the layout in the application".to_owned();
-            return Err(StoreError::Refused { path, what, way_out });
+            let next_step = "correct the layout in the application".to_owned();
+            return Err(StoreError::Refused { path, what, next_step });
         }
         None => state.as_ref().and_then(RecordedLayout::printed),
     })

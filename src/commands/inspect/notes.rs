@@ -53,8 +53,7 @@ pub fn may_lack_entries(
         return false;
     }
     let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-    checked
-        .is_ok_and(|checked| checked.faults.into_iter().any(|fault| hides_entries(&fault.into())))
+    checked.is_ok_and(|checked| checked.findings.into_iter().any(|fault| hides_entries(&fault)))
 }
 
 /// What to say if a search of a damaged log finds nothing.

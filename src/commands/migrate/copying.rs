@@ -210,8 +210,7 @@ impl Copying<'_> {
 
         let mut usual = UsualNotes::default();
         // The tables and the file format that the log has brought from redb are those that its
-        // application reads, so their notes are no news. A plan shows them all the same, because
-        // released scripts look for the schema in it.
+        // application reads, so their notes are no news. A plan leaves nothing out.
         if self.keeps_redb_form(sink) && !self.request.dry_run {
             usual.expected = target_notes(Format::Redb, sink);
             usual.expected.extend(plan.notes.iter().skip(earlier_notes).cloned());

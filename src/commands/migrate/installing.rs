@@ -49,6 +49,7 @@ pub(super) fn in_place(
     if conversion.is_done(original.session.fs.as_ref(), &original.opened) {
         node.report(Changed::unneeded(), None, answer);
         answer.text = already_converted_text(&original);
+        answer.next.steps(retiring::step_for_distant_source(session, &original.opened));
         return Ok(());
     }
     if let Some(file) = &job.other_tables_to {

@@ -5,8 +5,10 @@ use std::path::Path;
 use crate::commands::migrate::job::Job;
 use crate::in_place::{Conversion, Refusal, Retirement, TwoLogs};
 use crate::model::change::Losses;
-use crate::store::open::app_files::is_same_place;
-use crate::store::{Format, Recognised, unused_name};
+use crate::store::embedded::StoreKind;
+use crate::store::open::app_files::{is_same_place, kind_of_store};
+use crate::store::target::placeholder::Placeholder;
+use crate::store::{Format, Input, OpenStore, Recognised, unused_name};
 use crate::ui::changing::InPlace;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
@@ -104,4 +106,20 @@ pub(super) fn step_after_copy(
     let say = "before the FastLog build starts, retire the redb file, unless that build imports it";
     let flags = format!(" {} --to fastlog --in-place", quoted_path(target));
     Some(Step::both(say, location::command("migrate", &source.store, &flags)))
+}
+
+/// The step for a `fastlog` whose redb file, in another directory, no placeholder has replaced.
+pub(super) fn step_for_distant_source(session: &Session, fastlog: &OpenStore) -> Option<Step> {
+    let fs = session.fs.as_ref();
+    let files = Input::from(fastlog).app_files(fs)?;
+    let old_log = files.old_log?;
+    if kind_of_store(fs, &old_log) != Some(StoreKind::Redb)
+        || Placeholder::at(fs, &old_log).is_some()
+    {
+        return None;
+    }
+    let say =
+        "the redb build can still start. Unless this FastLog is a trial, retire the redb file";
+    let flags = format!(" {} --to fastlog --in-place", quoted_path(&files.fastlog));
+    Some(Step::both(say, location::command("migrate", &old_log, &flags)))
 }

@@ -111,7 +111,7 @@ fn refusal(
 /// The steps that the message of `why` does not contain.
 fn steps_after(why: &NoRestart) -> Vec<Step> {
     let keep = "keep all nodes stopped, back them up, and do not empty any of them";
-    let way_out = match why {
+    let next_step = match why {
         NoRestart::NoVoterWithData { .. } => {
             "run this command again with any other node that has its data, or with a lost node restored from \
              its backup. Otherwise only the application can force new voters on these groups"
@@ -126,5 +126,5 @@ fn steps_after(why: &NoRestart) -> Vec<Step> {
         }
         _ => return Vec::new(),
     };
-    vec![Step::say(keep), Step::say(way_out)]
+    vec![Step::say(keep), Step::say(next_step)]
 }

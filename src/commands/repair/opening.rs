@@ -43,7 +43,7 @@ pub(super) fn failure(session: &Session, arguments: &Arguments, error: OpenError
     let is_unknown =
         matches!(error.other(), Some(StoreError::NotFound { .. })) && options.format.is_none();
     let found = error.found.clone();
-    let is_hidden = matches!(*error.cause, crate::store::open::Cause::Hidden(..));
+    let is_hidden = matches!(*error.error, crate::store::StoreError::Hidden { .. });
     let mut failure = errors::for_store(error, &session.context(path));
     // The usual remedy of damage is this command.
     if let Some(advice) = failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))) {
@@ -97,7 +97,7 @@ fn with_each_encoding(
     options: &OpenOptions,
 ) -> Vec<Step> {
     const ENCODINGS_MAX: usize = 3;
-    if options.redb.schema.is_some() || options.redb.codec.is_some() {
+    if options.redb.has_schema() || options.redb.codec.is_some() {
         return Vec::new();
     }
     let path = &arguments.source;

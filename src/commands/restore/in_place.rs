@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{Restore, old_leader, wal_dir_flag};
 use crate::backup::in_place::{Error, Layout, Replacement, Unpacked, require_place_of_log};
-use crate::backup::{self, Restoration, RestoreOptions, RestoreResult};
+use crate::backup::{self, RestoreOptions, RestoreResult, Restored};
 use crate::change::{Changed, Effect, Lease};
 use crate::commands::backup::failure_of;
 use crate::model::change::Losses;
@@ -74,17 +74,15 @@ fn replace(
     answer.backup = Some(done.provenance.clone());
     require_place_of_log(session.fs.as_ref(), node, &done.provenance)
         .map_err(|error| failure(session, arguments, error))?;
-    let restored = &mut done.restored;
     let unpacked = Unpacked {
         fs: &fs,
         path: &path,
-        manifest: &restored.manifest,
+        manifest: &done.manifest,
         provenance: &done.provenance,
         attributes: &done.attributes,
     };
     let allowed = arguments.loss.allowed();
-    let leader_notes =
-        old_leader::notes(&session.with_fs(Arc::clone(&fs)), &path, &restored.manifest);
+    let leader_notes = old_leader::notes(&session.with_fs(Arc::clone(&fs)), &path, &done.manifest);
     let planned = unpacked.replace(
         (&session.fs, in_place.lease.node(), node),
         (&session.clock, &session.open_options()),
@@ -93,11 +91,11 @@ fn replace(
     );
     let Replacement { change, findings, .. } =
         planned.map_err(|error| failure(session, arguments, error))?;
-    restored.result.target = node.display().to_string();
+    done.result.target = node.display().to_string();
     let has_skipped_files = findings.total() > 0;
-    restored.findings = restored.findings.iter().map(without_recorded_verdict).collect();
-    restored.findings.merge(findings);
-    answer.exit = exit_for_severity(restored.findings.worst(), false);
+    done.findings = done.findings.iter().map(without_recorded_verdict).collect();
+    done.findings.merge(findings);
+    answer.exit = exit_for_severity(done.findings.worst(), false);
     let has_later_files = !change.later_files().is_empty();
     if change.actions.is_empty() {
         let mut changed = Changed::planned(&change);
@@ -111,7 +109,7 @@ fn replace(
                 "{done_word}  {node} already has the files of the backup, so nothing was changed\n"
             )
         };
-        answer.text += &archive::origin_detail(&done.provenance, &done.restored.manifest);
+        answer.text += &archive::origin_detail(&done.provenance, &done.manifest);
     } else {
         in_place.fs = fs;
         let (changed, forgone) = in_place.execute(&change, allowed)?;
@@ -133,15 +131,14 @@ fn replace(
         let position = usize::from(dry_run).min(answer.next.0.len());
         answer.next.0.insert(position, Step { say: Some(say.to_owned()), ..again });
     }
-    let restored = done.restored;
-    answer.text += &findings::of_job(&restored.findings, session.out);
-    (answer.result, answer.findings) = (Some(restored.result), restored.findings);
+    answer.text += &findings::of_job(&done.findings, session.out);
+    (answer.result, answer.findings) = (Some(done.result), done.findings);
     old_leader::report(leader_notes, answer);
     Ok(())
 }
 
 /// The result of checking an archive, and where its files can be read.
-type Files = (Restoration, Arc<dyn Fs>, PathBuf);
+type Files = (Restored, Arc<dyn Fs>, PathBuf);
 
 /// Verifies `archive`, and writes its files into the new directory `scratch`.
 fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
@@ -151,10 +148,9 @@ fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
         backup::Source::File(archive.to_owned())
     };
     let options = RestoreOptions { dry_run: false, replace_partial: false };
-    let done =
-        backup::restore_described(&session.fs, source, scratch, options, &mut session.watch());
+    let done = backup::restore(&session.fs, source, scratch, options, &mut session.watch());
     let done = done.map_err(|error| failure_of(session, error, archive, scratch))?;
-    let is_one_file = done.restored.manifest.directories.is_empty();
+    let is_one_file = done.manifest.directories.is_empty();
     let only_file = if is_one_file { session.fs.list(scratch).ok() } else { None };
     let path = only_file.and_then(|mut files| files.pop()).unwrap_or(scratch.to_owned());
     Ok((done, Arc::clone(&session.fs), path))
@@ -172,8 +168,8 @@ fn mount(session: &Session, archive: &Path) -> Result<Files> {
         backup::Source::File(archive.to_owned()),
         RestoreOptions { dry_run: true, replace_partial: false },
     );
-    let done = backup::restore_described(fs, source, &target, options, &mut session.watch())
-        .map_err(failed)?;
+    let done =
+        backup::restore(fs, source, &target, options, &mut session.watch()).map_err(failed)?;
     let mounted = backup::mount(fs, archive, &scratch, &mut session.watch()).map_err(failed)?;
     Ok((done, mounted.fs, mounted.path))
 }

@@ -203,7 +203,7 @@ impl Member<'_> {
             }
             let node = self.node(log).map_err(self.refusal())?.with_only(&is_chosen);
             let beside = if log.is_none() { beside } else { &[] };
-            let discarded = node.discard_with(beside, Some(&to), false, &mut watch);
+            let discarded = node.discard(beside, Some(&to), false, &mut watch);
             for dir in discarded.map_err(self.refusal())?.moved_to {
                 self.say(&format!("moved the files that it no longer needs to {dir}"));
             }
@@ -280,8 +280,7 @@ impl Member<'_> {
             NodeState::read((&opened).into(), Level::Full, None, None, &mut self.session.watch());
         let Ok(findings) = node.map(|node| node.findings()) else { return false };
         let mut errors = findings.iter().filter(|it| it.is_error()).peekable();
-        errors.peek().is_some()
-            && errors.all(|it| opened.store.format().is_cured_by_copy(it.code.into()))
+        errors.peek().is_some() && errors.all(|it| opened.store.format().is_cured_by_copy(it.code))
     }
 
     fn verify(&self) -> Outcome {

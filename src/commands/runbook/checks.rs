@@ -242,7 +242,7 @@ impl Member<'_> {
         Err(self.failure(Kind::Refused, &text).hint(hint).hint(leftover))
     }
 
-    /// Fails if the way back to redb needs a state machine that `STATE` does not name.
+    /// Fails if the rollback to redb needs a state machine that `STATE` does not name.
     fn check_state_for_rollback(&self) -> Result<()> {
         if self.to.format != Format::FastLog || self.fs().list(&self.new_log).is_err() {
             return Ok(());

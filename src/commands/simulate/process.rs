@@ -67,9 +67,9 @@ pub(super) fn run(session: &Session, options: &Options, count: u64, dir: &Path) 
     let result = Simulated::of_processes(options, result, complete);
     let result = Simulated { elapsed_ms: session.elapsed_ms(), ..result };
     let outcome = Outcome { result, findings };
-    let text = simulation::processes_with(&outcome, process_entries, session.out);
-    let additions = simulation::Additions { process_entries, ..Default::default() };
-    Ok(Done { simulated: outcome.into(), additions, text })
+    let text = simulation::processes(&outcome, process_entries, session.out);
+    let conclusions = simulation::Conclusions { process_entries, ..Default::default() };
+    Ok(Done { simulated: outcome.into(), conclusions, text })
 }
 
 /// Creates `dir`, or checks that it is empty.

@@ -10,7 +10,7 @@ use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_di
 use crate::commands::verify::{Verify, failure};
 use crate::commands::{compact, compare};
 use crate::gate;
-use crate::model::{Order, Severity};
+use crate::model::Severity;
 use crate::store::servers::all;
 use crate::store::{Found, Level, journal};
 use crate::ui::deleted_files::Rescue;
@@ -381,7 +381,7 @@ fn text_of(mut blocks: Vec<Block>, given_paths: usize, paint: Paint) -> String {
         (Status::Unknown, "unknown"),
         (Status::Ok, "ok"),
     ];
-    blocks.order_by_key(|block| Reverse(block.status));
+    blocks.sort_by_key(|block| Reverse(block.status));
     let texts = blocks.iter().filter_map(|block| block.text.as_deref());
     let texts = texts.collect::<Vec<_>>().join(if paint.is_brief { "" } else { "\n" });
     let [worst, _, ..] = blocks.as_slice() else { return texts };

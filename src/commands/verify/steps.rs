@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::assess::Fix;
 use crate::change::{kept_bytes, may_be_needed};
-use crate::model::{Rule, Severity};
+use crate::model::{Code, Severity};
 use crate::store::journal;
 use crate::store::open::kept_log;
 use crate::ui::failure::Context;
@@ -81,7 +81,7 @@ pub fn step_to_discard(context: &Context, report: &Report) -> Option<Step> {
 /// How to remove the snapshots that the server of a node without errors never finished.
 pub fn step_for_unfinished(session: &Session, path: &Path, report: &Report) -> Option<Step> {
     let is_node = report.problem.is_none() && report.archive.is_none() && report.start.is_some();
-    let has_strays = report.findings.iter().any(|it| it.code == Rule::STRAY_FILES);
+    let has_strays = report.findings.iter().any(|it| it.code == Code::STRAY_FILES);
     let is_due = is_node && has_strays && report.findings.errors() == 0;
     let (paths, bytes) = is_due.then(|| session.node(path).ok())??.unfinished_snapshots();
     (bytes > 0).then(|| space::step_for_unfinished(path, paths.len(), bytes))
@@ -112,24 +112,24 @@ fn step_to_view(context: &Context, report: &Report) -> Option<Step> {
     let view_flags = match (worst.code, worst.index) {
         // Faults in the term, the vote, the commit index or other state values.
         (
-            Rule::COMMIT_BEYOND_LOG
-            | Rule::LOW_TERM
-            | Rule::MISSING_TERM
-            | Rule::STATE_MISMATCH
-            | Rule::IMPOSSIBLE_STATE,
+            Code::COMMIT_BEYOND_LOG
+            | Code::LOW_TERM
+            | Code::MISSING_TERM
+            | Code::STATE_MISMATCH
+            | Code::IMPOSSIBLE_STATE,
             _,
         ) => "--state".to_owned(),
         // Damaged or incomplete parts of files.
         (
-            Rule::TORN_WRITE
-            | Rule::DAMAGE
-            | Rule::MISSING_FILES
-            | Rule::DAMAGED_DATABASE
-            | Rule::OLDER_COMMIT,
+            Code::TORN_WRITE
+            | Code::DAMAGE
+            | Code::MISSING_FILES
+            | Code::DAMAGED_DATABASE
+            | Code::OLDER_COMMIT,
             _,
         ) => "--records".to_owned(),
         // Leftover files (R117) and faults without an index do not appear in any view of `inspect`.
-        (Rule::STRAY_FILES, _) | (_, None) => return None,
+        (Code::STRAY_FILES, _) | (_, None) => return None,
         (_, Some(index)) => {
             let first = index.0.saturating_sub(1);
             format!("--entries --index {first}..{}", index.0.saturating_add(1))

@@ -2,18 +2,13 @@
 
 use std::path::PathBuf;
 
-use crate::backup::{
-    GroupNote, Manifest, Packed, Planned, Provenance, Restoration, Restored, Verdict,
-};
+use crate::backup::{GroupNote, Manifest, Packed, Planned, Provenance, Restored, Verdict};
 use crate::model::{Findings, GroupId};
 use crate::store::Recognised;
 use crate::ui::opening::shown_ownership;
 use crate::ui::report::table::detail;
 use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, findings, words};
-
-#[doc(hidden)]
-pub use crate::compat::archive::*;
 
 /// What raftlog knows of a backup that makes no claim about a log.
 pub(crate) const FILES_ONLY: &str = "no log was checked, only the checksums of the files";
@@ -199,25 +194,9 @@ pub(crate) const OLD_COPY: &str = "this copy does not contain any entries or vot
     node rejoin the cluster as a new member";
 
 /// A finished restore, or the plan of one, as text.
-pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {
-    let links = 0;
-    text_of_restore(archive, restored, None, links, paint)
-}
-
-/// As [`restore_text`], with the node that the backup is from.
-pub(crate) fn restoration_text(archive: &str, done: &Restoration, paint: Paint) -> String {
-    text_of_restore(archive, &done.restored, Some(&done.provenance), done.links, paint)
-}
-
-fn text_of_restore(
-    archive: &str,
-    restored: &Restored,
-    provenance: Option<&Provenance>,
-    links: u64,
-    paint: Paint,
-) -> String {
+pub(crate) fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {
     let (result, manifest) = (&restored.result, &restored.manifest);
-    let files = files_text(result.files, links, result.bytes);
+    let files = files_text(result.files, restored.links, result.bytes);
     let (status, files) = match restored.dry {
         true => (paint.strong("plan"), format!("would write {files}; the archive is complete")),
         false => (paint.good("done"), format!("{files}, compared")),
@@ -234,7 +213,7 @@ fn text_of_restore(
         words::escaped(contents),
         words::escaped(&manifest.source),
         words::escaped(&manifest.created_at),
-        provenance.map(|provenance| origin_line(provenance, manifest)).unwrap_or_default(),
+        origin_line(&restored.provenance, manifest),
         store,
         groups_text(&manifest.groups)
     );
@@ -244,8 +223,7 @@ fn text_of_restore(
 }
 
 /// The first lines of the report of `restore --in-place`.
-pub(crate) fn in_place_text(archive: &str, done: &Restoration, paint: Paint) -> String {
-    let restored = &done.restored;
+pub(crate) fn in_place_text(archive: &str, restored: &Restored, paint: Paint) -> String {
     let (result, manifest) = (&restored.result, &restored.manifest);
     let status = if restored.dry { paint.strong("plan") } else { paint.good("done") };
     let made = format!(
@@ -257,9 +235,9 @@ pub(crate) fn in_place_text(archive: &str, done: &Restoration, paint: Paint) -> 
         "{status}  {} -> {}   {}\n{}{}",
         words::escaped_except_backslashes(archive),
         words::escaped_except_backslashes(&result.target),
-        files_text(result.files, done.links, result.bytes),
+        files_text(result.files, restored.links, result.bytes),
         detail("backup of", &made),
-        origin_detail(&done.provenance, manifest)
+        origin_detail(&restored.provenance, manifest)
     )
 }
 

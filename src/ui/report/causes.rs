@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::path::Path;
 
 pub use crate::assess::{by_relevance, is_consequence};
-use crate::model::{FaultKind, Finding, Findings, Order, Rule, Severity};
+use crate::model::{Code, FaultKind, Finding, Findings, Severity};
 use crate::store::open::kept_log;
 use crate::ui::finding_parts;
 use crate::ui::report::{Paint, words};
@@ -18,20 +18,20 @@ pub(super) const STEP_INDENT: usize = 8;
 const CAUSES_MAX: usize = 5;
 
 /// The messages of these rules contain the indexes that they are about.
-const HAVE_OWN_INDEXES: [Rule; 6] = [
-    Rule::HOLE,
-    Rule::GAP_AFTER_SNAPSHOT,
-    Rule::STATE_MISMATCH,
-    Rule::MISSING_TERM,
-    Rule::LOST_COMMIT,
-    Rule::UNCHECKED,
+const HAVE_OWN_INDEXES: [Code; 6] = [
+    Code::HOLE,
+    Code::GAP_AFTER_SNAPSHOT,
+    Code::STATE_MISMATCH,
+    Code::MISSING_TERM,
+    Code::LOST_COMMIT,
+    Code::UNCHECKED,
 ];
 
 /// The first error of each file, and the first of the other findings for each code and file. The most
 /// severe come first.
 pub fn distinct<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<&'f Finding> {
     let mut all: Vec<&Finding> = findings.into_iter().collect();
-    all.order_by_key(|it| Reverse(it.severity));
+    all.sort_by_key(|it| Reverse(it.severity));
     let mut causes: Vec<&Finding> = Vec::new();
     for finding in all {
         let covers = |cause: &&Finding| match cause.severity {
@@ -60,7 +60,7 @@ pub fn sentence(finding: &Finding, subject: &Path) -> String {
     // Some messages about a stray file begin with its path.
     let is_named = |file: &Path| {
         let rest = message.strip_prefix(&*file.to_string_lossy());
-        finding.code == Rule::STRAY_FILES && rest.is_some_and(|rest| rest.starts_with([':', ' ']))
+        finding.code == Code::STRAY_FILES && rest.is_some_and(|rest| rest.starts_with([':', ' ']))
     };
     let file = finding.file().filter(|file| !is_named(file));
     let file = file.map(|file| file.strip_prefix(subject).unwrap_or(file));
@@ -117,8 +117,8 @@ pub fn affects_decision(note: &Finding) -> bool {
         return false;
     }
     // The next start applies such a file.
-    let is_peers_file = note.code == Rule::DOUBTFUL_MEMBERS && note.file().is_some();
-    let fills_disk = note.code == Rule::WASTED_SPACE;
+    let is_peers_file = note.code == Code::DOUBTFUL_MEMBERS && note.file().is_some();
+    let fills_disk = note.code == Code::WASTED_SPACE;
     // An old log that is kept for a rollback has a step of its own.
     is_peers_file
         || fills_disk
@@ -129,7 +129,7 @@ pub fn affects_decision(note: &Finding) -> bool {
 /// what a format cannot show, which is the same for every log.
 pub fn is_about_job(note: &Finding) -> bool {
     !finding_parts::is_for_upgrade(note)
-        && (note.code != Rule::UNCHECKED || !finding_parts::steps(note).is_empty())
+        && (note.code != Code::UNCHECKED || !finding_parts::steps(note).is_empty())
 }
 
 /// The findings in a report, each with its own steps. `shows_note` chooses among the mere notes.

@@ -10,9 +10,9 @@ use crate::compare::nodes::Obstacles;
 use crate::compare::nodes::{
     Cluster, Conflict, ConflictKind, GroupVerdict, Joint, JointGroups, NodeView, WhyNot, WhyNotKind,
 };
-use crate::model::Fault;
+use crate::model::Finding;
 use crate::model::remedy::Rejoin;
-use crate::model::{Findings, IndexRange, LogIndex, Order, Rule};
+use crate::model::{Code, Findings, IndexRange, LogIndex};
 use crate::store::servers::libraries::new_id_by_format;
 use crate::ui::remedy::rejoining;
 use crate::ui::report::table::Grid;
@@ -21,13 +21,8 @@ use crate::ui::report::{Paint, findings, words};
 const MIXED_ENCODINGS: &str =
     "between logs with different encodings, only indexes and terms were compared";
 
-/// The comparison of a cluster's nodes as text.
-pub fn text(cluster: &Cluster, damage: &Findings, paint: Paint) -> String {
-    full_text(cluster, &JointGroups::new(), &Obstacles::new(), &[], damage, paint)
-}
-
-/// Like [`text`], but also explains the two majorities of each group that is in joint consensus,
-/// and refers to the findings that are `obstacles` instead of repeating them.
+/// The comparison of a cluster's nodes as text. It explains the two majorities of each group that is in
+/// joint consensus, and refers to the findings that are `obstacles` instead of repeating them.
 pub(crate) fn full_text(
     cluster: &Cluster,
     joint_groups: &JointGroups,
@@ -40,12 +35,12 @@ pub(crate) fn full_text(
     let mut text = table(cluster, with_group, paint);
     let has_left_out = cluster.has_left_out();
     let mut verdicts = Vec::from_iter(&cluster.groups);
-    verdicts.order_by_key(|verdict| !verdict.may_lead.is_empty() && is_one_history(verdict));
+    verdicts.sort_by_key(|verdict| !verdict.may_lead.is_empty() && is_one_history(verdict));
     for verdict in verdicts {
         let mut nodes = Vec::from_iter(
             cluster.compared_in(&verdict.group).iter().filter(|node| node.takes_part()),
         );
-        nodes.order_by(|a, b| a.path.cmp(&b.path));
+        nodes.sort_by(|a, b| a.path.cmp(&b.path));
         if with_group {
             let heading = format!("group {}", words::group(&verdict.group));
             text.push_str(&format!("{}\n", paint.strong(heading)));
@@ -403,7 +398,7 @@ fn up_to(index: Option<LogIndex>, none: &str) -> String {
 fn after_start(
     node: &NodeView,
     verdict: &GroupVerdict,
-    obstacle: Option<&Fault>,
+    obstacle: Option<&Finding>,
     returning: &[String],
     damage: &Findings,
     paint: Paint,
@@ -420,19 +415,17 @@ fn after_start(
             WhyNotKind::OtherMembers | WhyNotKind::LostVote => "",
             _ => " cannot lead",
         };
-        // A fault has only the nearest released code.
         let listed = obstacle.filter(|fault| is_hindered && findings::is_listed(damage, fault));
-        let reason =
-            match listed.and_then(|fault| damage.iter().find(|it| Fault::from(*it) == *fault)) {
-                Some(_) if paint.is_brief => None,
-                Some(finding) => Some(format!("see {} below", finding.code)),
-                None => Some(words::escaped_except_backslashes(&why.reason)),
-            };
+        let reason = match listed.and_then(|fault| damage.iter().find(|it| it.repeats(fault))) {
+            Some(_) if paint.is_brief => None,
+            Some(finding) => Some(format!("see {} below", finding.code)),
+            None => Some(words::escaped_except_backslashes(&why.reason)),
+        };
         text.extend(reason.map(|reason| format!("{path}{cannot_lead}: {reason}\n")));
     }
     // Without an error of its own, a node is hindered by its `peers.json`.
     let is_peers_file =
-        |fault: &Fault| fault.place.as_ref().is_some_and(|it| it.file.ends_with("peers.json"));
+        |fault: &Finding| fault.place.as_ref().is_some_and(|it| it.file.ends_with("peers.json"));
     let is_printed = is_hindered && obstacle.is_none_or(is_peers_file);
     if let Some(recovery) = node.recovery.as_ref().filter(|_| !is_printed) {
         text.push_str(&format!("{path}: {}\n", words::escaped_except_backslashes(recovery)));
@@ -581,7 +574,7 @@ fn log_after_start(
             });
             // If a majority lacks committed entries, that depends on who is elected.
             let is_safe = verdict.majority_through >= verdict.committed_through
-                && !findings.iter().any(|it| it.code == Rule::RESUMING_LEADER && it.is_error());
+                && !findings.iter().any(|it| it.code == Code::RESUMING_LEADER && it.is_error());
             let is_sent = has_leader && is_safe && starts && node.lacks.iter().all(is_after_end);
             let sent = if is_sent { "; the leader will send the missing entries" } else { "" };
             let is_one = matches!(node.lacks[..], [only] if only.count() == 1);

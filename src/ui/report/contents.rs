@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use crate::inspect::{Contents, KeyStats, Overview, StoreUsage, Stored, Written};
 use crate::keys::{LoneState, Share};
-use crate::model::Order;
 use crate::ui::report::overview::sparkline;
 use crate::ui::report::rollback::Rollback;
 use crate::ui::report::table::{Grid, labelled};
@@ -179,7 +178,7 @@ fn without_repeats(mut rows: Vec<Row<'_>>) -> Vec<Row<'_>> {
 
 fn table(headings: &[&'static str], rows: Vec<Row<'_>>, paint: Paint) -> String {
     let mut writes: Vec<u64> = rows.iter().map(|row| row.writes).collect();
-    writes.order_by_key(|it| Reverse(*it));
+    writes.sort_by_key(|it| Reverse(*it));
     let usual_writes = writes.get(BUSIEST_SHOWN).copied().unwrap_or_default();
     let mut grid = Grid::new(headings).compact();
     for (at, row) in rows.into_iter().enumerate() {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::assess::Assessment;
 use crate::inspect::UtcTime;
-use crate::model::{Finding, Findings, Remedy, Rule, Severity};
+use crate::model::{Code, Finding, Findings, Remedy, Severity};
 use crate::store::Format;
 use crate::ui::report::start::{self, BackupNote};
 use crate::ui::report::status::Status;
@@ -106,9 +106,9 @@ impl<'d> Diagnosis<'d> {
         let what = if verdict.has_entries() { "log" } else { "snapshot or store" };
         let mut faults = self.findings.iter().filter(|finding| finding.severity > Severity::Info);
         let is_about_state =
-            !is_archive && faults.all(|finding| finding.code == Rule::STATE_MISMATCH);
+            !is_archive && faults.all(|finding| finding.code == Code::STATE_MISMATCH);
         match Status::of(self.findings) {
-            _ if self.findings.with_code(Rule::UNFINISHED_CHANGE) > 0 => {
+            _ if self.findings.with_code(Code::UNFINISHED_CHANGE) > 0 => {
                 "an interrupted change must be finished or reverted".to_owned()
             }
             Status::Damaged | Status::Unusable if verdict.recorded.is_some() => {
@@ -182,7 +182,7 @@ impl<'d> Diagnosis<'d> {
     fn pointer_to_details(self) -> Option<String> {
         let has_server = self.start.is_some_and(|start| start.server.is_some());
         let lacks_checksums = self.verdict.format.as_deref() == Some(Format::BoltDb.as_str());
-        if has_server || lacks_checksums || self.findings.with_code(Rule::UNCHECKED) > 0 {
+        if has_server || lacks_checksums || self.findings.with_code(Code::UNCHECKED) > 0 {
             return Some("-v lists what cannot be checked".to_owned());
         }
         let hidden_notes = self.findings.infos().saturating_sub(self.causes().len() as u64);

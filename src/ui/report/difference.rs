@@ -6,7 +6,13 @@ use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, findings, words};
 
 /// The comparison of `a` and `b` as text.
-pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint: Paint) -> String {
+pub(crate) fn text(
+    a: &str,
+    b: &str,
+    difference: &Difference,
+    damage: &Findings,
+    paint: Paint,
+) -> String {
     let (a, b) = (words::escaped_except_backslashes(a), words::escaped_except_backslashes(b));
     let common: u64 = difference.groups.iter().map(|group| group.common).sum();
     let mut text = if difference.identical {

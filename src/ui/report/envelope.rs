@@ -5,10 +5,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::Advice;
-use crate::model::{self, Findings, GroupId, LogIndex, Place, Rule, Severity, Term};
+use crate::model::{self, Code, Findings, GroupId, LogIndex, Place, Severity, Term};
 use crate::ui::finding_parts;
 use crate::ui::remedy::{self, WordedRemedy};
-use crate::ui::report::{Exit, ExitNote, Finding};
+use crate::ui::report::{Exit, ExitNote};
 use crate::ui::step::Step;
 
 /// The name and version of this program.
@@ -22,7 +22,7 @@ pub struct Tool {
 
 impl Tool {
     /// This program.
-    pub const THIS: Tool = Tool { name: "raftlog", version: env!("CARGO_PKG_VERSION") };
+    pub(crate) const THIS: Tool = Tool { name: "raftlog", version: env!("CARGO_PKG_VERSION") };
 }
 
 /// What a command read.
@@ -42,12 +42,12 @@ pub struct Source {
 
 impl Source {
     /// A source with a path and no other details.
-    pub fn unknown(path: String) -> Source {
+    pub(crate) fn unknown(path: String) -> Source {
         Source { path, format: None, evidence: Vec::new(), layout: None, files: Vec::new() }
     }
 
     /// The size of all its files.
-    pub fn size_bytes(&self) -> u64 {
+    pub(crate) fn size_bytes(&self) -> u64 {
         self.files.iter().fold(0, |sum, file| sum.saturating_add(file.size_bytes))
     }
 }
@@ -82,7 +82,7 @@ pub struct SourceFile {
 #[schemars(rename = "Finding")]
 pub(crate) struct Shown {
     /// The rule, for `raftlog explain`.
-    pub code: Rule,
+    pub code: Code,
     /// The severity of this occurrence.
     pub severity: Severity,
     /// What is wrong, in one sentence.
@@ -147,7 +147,7 @@ pub struct Summary {
 
 impl Summary {
     /// The counts of `findings`.
-    pub fn of(findings: &Findings, elapsed_ms: u64) -> Summary {
+    pub(crate) fn of(findings: &Findings, elapsed_ms: u64) -> Summary {
         Summary {
             findings_total: findings.total(),
             errors: findings.errors(),
@@ -177,7 +177,7 @@ pub struct ErrorNote {
 
 /// What a command prints with `--json`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
-pub struct Envelope<R, S = Summary, F = Finding> {
+pub struct Envelope<R, S, F> {
     /// `raftlog.<command>/<major>`: within a major version, fields may be added but are never
     /// renamed.
     pub schema: String,
@@ -306,7 +306,7 @@ impl<T> Advised<T> {
 /// The first line of a stream.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(tag = "type", rename = "source")]
-pub struct SourceLine {
+pub(crate) struct SourceLine {
     /// What is read.
     #[serde(flatten)]
     pub source: Source,
@@ -324,7 +324,7 @@ pub(crate) struct ShownLine {
 /// The last line of a stream.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(tag = "type", rename = "summary")]
-pub struct SummaryLine {
+pub(crate) struct SummaryLine {
     /// The number of lines with entries or records.
     pub items: u64,
     /// Finding counts and elapsed time.
@@ -338,7 +338,7 @@ pub struct SummaryLine {
 }
 
 /// Appends a value to `buffer` as one line of JSON, newline included.
-pub fn line<T: Serialize>(value: &T, buffer: &mut Vec<u8>) {
+pub(crate) fn line<T: Serialize>(value: &T, buffer: &mut Vec<u8>) {
     let before = buffer.len();
     // This cannot fail: all keys are strings, and writing to a vector always succeeds.
     if serde_json::to_writer(&mut *buffer, value).is_err() {

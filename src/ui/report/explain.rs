@@ -7,15 +7,14 @@ mod concept;
 mod markdown;
 mod pages;
 
-use crate::model::{Code, Order, Rule};
+use crate::migrate::LossName;
+use crate::model::Code;
 use crate::simulate::Check;
 use crate::ui::report::explain::catalogue::CONCEPTS;
 use crate::ui::report::explain::concept::{Concept, letters};
 use crate::ui::report::table::labelled;
 use crate::ui::report::words::wrap;
 use crate::ui::report::{Exit, Paint};
-
-pub(crate) use crate::migrate::LossName;
 
 /// The source of the texts. Each topic has a heading and three bullets: cause, risk and remedy.
 /// The cause and the remedy may end in a nested list. A remedy may link to shared remedies.
@@ -29,7 +28,7 @@ const LIST_COLUMNS: usize = 80;
 
 /// Cause, risk and remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Explanation {
+struct Explanation {
     /// Why it happens.
     pub cause: &'static str,
     /// What can go wrong because of it.
@@ -38,11 +37,11 @@ pub struct Explanation {
     pub remedy: &'static str,
 }
 
-/// Something that can be explained.
+/// A code that has a cause, a risk and a remedy in [`PAGE`]. Any other term is a [`Concept`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Topic {
+enum Topic {
     /// A rule of `verify`.
-    Rule(Code),
+    Code(Code),
     /// An exit code of the program.
     Exit(Exit),
     /// Data that `migrate` would lose, because the target format cannot hold it.
@@ -53,8 +52,8 @@ pub enum Topic {
 
 impl Topic {
     /// Every topic.
-    pub fn all() -> Vec<Topic> {
-        let rules = Code::ALL.iter().map(|code| Topic::Rule(*code));
+    fn all() -> Vec<Topic> {
+        let rules = Code::ALL.iter().map(|code| Topic::Code(*code));
         let exits = Exit::ALL.iter().map(|exit| Topic::Exit(*exit));
         let losses = LossName::ALL.iter().map(|loss| Topic::Loss(*loss));
         let checks = Check::ALL.iter().map(|check| Topic::Check(*check));
@@ -63,18 +62,18 @@ impl Topic {
 
     /// The topics that `word` names: the code of a rule or check in upper or lower case, the name
     /// or number of an exit code, or the name of a loss.
-    pub fn named(word: &str) -> Vec<Topic> {
+    fn named(word: &str) -> Vec<Topic> {
         let is_named = |topic: &Topic| match topic {
-            Topic::Rule(_) | Topic::Check(_) => topic.name().eq_ignore_ascii_case(word),
+            Topic::Code(_) | Topic::Check(_) => topic.name().eq_ignore_ascii_case(word),
             Topic::Exit(exit) => exit.name() == word || exit.code().to_string() == word,
             Topic::Loss(loss) => loss.as_str() == word,
         };
         Topic::all().into_iter().filter(is_named).collect()
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
-            Topic::Rule(code) => code.as_str(),
+            Topic::Code(code) => code.as_str(),
             Topic::Exit(exit) => exit.name(),
             Topic::Loss(loss) => loss.as_str(),
             Topic::Check(check) => check.as_str(),
@@ -95,9 +94,11 @@ impl Topic {
     }
 
     /// The explanation as text.
-    pub fn text(self, paint: Paint) -> String {
+    fn text(self, paint: Paint) -> String {
         let about = match self {
-            Topic::Rule(code) => return rule_text(code.into(), paint),
+            Topic::Code(code) => {
+                format!("{}   (usually {})", code.title(), code.severity().as_str())
+            }
             Topic::Exit(exit) => format!("exit code {}", exit.code()),
             Topic::Loss(_) => "data that migrate may lose".to_owned(),
             Topic::Check(check) => format!("{}: {}   (simulate)", check.word(), check.title()),
@@ -106,17 +107,8 @@ impl Topic {
     }
 }
 
-fn rule_text(rule: Rule, paint: Paint) -> String {
-    let (name, about) =
-        (rule.to_string(), format!("{}   (usually {})", rule.title(), rule.severity().as_str()));
-    Explanation::under(&name).text(&name, &about, paint)
-}
-
-/// The texts of all that `word` names. [`Topic::named`] lacks the concepts and the later codes.
+/// The texts of all that `word` names.
 pub(crate) fn texts(word: &str, paint: Paint) -> Vec<String> {
-    if let Some(rule) = Rule::ALL.iter().find(|rule| rule.to_string().eq_ignore_ascii_case(word)) {
-        return vec![rule_text(*rule, paint)];
-    }
     let mut codes = Topic::named(word);
     codes.retain(|topic| !matches!(topic, Topic::Loss(_)));
     let mut concepts = Concept::named(word);
@@ -134,11 +126,11 @@ pub(crate) fn texts(word: &str, paint: Paint) -> Vec<String> {
     found
 }
 
-/// The names of all topics and concepts, sorted. Of the rules, it has only the released codes.
+/// The names of all topics and concepts, sorted.
 pub(crate) fn names() -> Vec<&'static str> {
     let mut all: Vec<&'static str> = Topic::all().into_iter().map(Topic::name).collect();
     all.extend(CONCEPTS.iter().map(|concept| concept.name));
-    all.order();
+    all.sort();
     all.dedup();
     all
 }
@@ -146,11 +138,9 @@ pub(crate) fn names() -> Vec<&'static str> {
 /// The few names that resemble or contain the unknown `word`, the most similar first.
 pub(crate) fn closest(word: &str) -> Vec<String> {
     const NAMES_MAX: usize = 3;
-    let mut candidates: Vec<String> = names().into_iter().map(str::to_owned).collect();
-    candidates.extend(Rule::ALL.iter().map(|rule| rule.to_string()));
     let typed = word.to_lowercase();
-    let mut similar: Vec<(usize, String)> = Vec::new();
-    for name in candidates {
+    let mut similar: Vec<(usize, &str)> = Vec::new();
+    for name in names() {
         let lowercase = name.to_lowercase();
         let distance = strsim::osa_distance(&typed, &lowercase);
         let is_misspelt = distance <= typed.len() / 2;
@@ -159,9 +149,8 @@ pub(crate) fn closest(word: &str) -> Vec<String> {
             similar.push((distance, name));
         }
     }
-    similar.order();
-    similar.dedup();
-    similar.into_iter().take(NAMES_MAX).map(|(_, name)| name).collect()
+    similar.sort();
+    similar.into_iter().take(NAMES_MAX).map(|(_, name)| name.to_owned()).collect()
 }
 
 impl Explanation {
@@ -233,7 +222,7 @@ fn with_shared_remedies(remedy: &str) -> String {
             linked.push((position, format!("\n{heading}: {body}")));
         }
     }
-    linked.order();
+    linked.sort();
     let mut text = remedy.to_owned();
     for (_, shared) in linked {
         text.push_str(&shared);
@@ -262,18 +251,14 @@ fn wrap_with_list(words: &str, width: usize) -> String {
 }
 
 /// The risk that a finding of rule `code` poses, as one paragraph.
-pub fn risk(code: Code) -> &'static str {
-    risk_of(code.into())
-}
-
-pub(crate) fn risk_of(rule: Rule) -> &'static str {
-    Explanation::under(&rule.to_string()).risk
+pub(crate) fn risk_of(code: Code) -> &'static str {
+    Topic::Code(code).explanation().risk
 }
 
 /// The list of everything that can be explained.
-pub fn list() -> String {
+pub(crate) fn list() -> String {
     let mut text = String::from("rules\n");
-    for rule in Rule::ALL {
+    for rule in Code::ALL {
         text.push_str(&titled_lines(&rule.to_string(), rule.title()));
     }
     text.push_str("exit names (or their numbers)\n");
@@ -322,9 +307,9 @@ mod tests {
         let (topics, _) = PAGE.split_once("\n## Shared remedies\n").expect("shared remedies");
         let headings: Vec<&str> =
             topics.lines().filter_map(|line| line.strip_prefix("### ")).collect();
-        let rules = Rule::ALL.iter().map(|rule| format!("{rule}: {}", rule.title()));
+        let rules = Code::ALL.iter().map(|rule| format!("{rule}: {}", rule.title()));
         let others = Topic::all().into_iter().filter_map(|topic| match topic {
-            Topic::Rule(_) => None,
+            Topic::Code(_) => None,
             Topic::Check(check) => Some(format!("{check}: {}", check.title())),
             _ => Some(topic.heading_start()),
         });
@@ -374,7 +359,7 @@ mod tests {
     fn a_list_is_printed_item_by_item_with_a_hanging_indent() {
         let wrapped = wrap_with_list("Two cases:\n  - one two three\n  - four", 10);
         assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
-        let text = Topic::Rule(Code::DOUBTFUL_MEMBERS).text(Paint::PLAIN);
+        let text = Topic::Code(Code::DOUBTFUL_MEMBERS).text(Paint::PLAIN);
         assert_eq!(text.matches("\n          - ").count(), 8, "{text}");
     }
 
@@ -387,7 +372,7 @@ mod tests {
 
     #[test]
     fn topics_are_found_by_name_number_and_code_in_either_case() {
-        assert_eq!(Topic::named("r114"), [Topic::Rule(Code::TORN_WRITE)]);
+        assert_eq!(Topic::named("r114"), [Topic::Code(Code::TORN_WRITE)]);
         assert_eq!(Topic::named("11"), [Topic::Exit(Exit::Locked)]);
         let cancelled = [Topic::Exit(Exit::Interrupted), Topic::Exit(Exit::Terminated)];
         assert_eq!(Topic::named("cancelled"), cancelled);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::model::{Fault, FaultKind, Finding, Findings, Order, Rule, Severity};
+use crate::model::{Code, FaultKind, Finding, Findings, Severity};
 use crate::ui::finding_parts;
 use crate::ui::report::words::wrap;
 use crate::ui::report::{Paint, causes, words};
@@ -34,13 +34,13 @@ pub(crate) fn of_job(findings: &Findings, paint: Paint) -> String {
 
 /// The findings as text, sorted by severity (highest first), file, offset and index. After the
 /// first 10 of each code, the rest are only counted.
-pub fn text(findings: &Findings, paint: Paint) -> String {
+pub(crate) fn text(findings: &Findings, paint: Paint) -> String {
     if paint.is_brief {
         return causes::text(findings, Path::new(""), causes::affects_decision, paint);
     }
     let mut faults = findings.by_place();
-    faults.order_by_key(|fault| std::cmp::Reverse(fault.severity));
-    let mut listed: BTreeMap<Rule, u64> = BTreeMap::new();
+    faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
+    let mut listed: BTreeMap<Code, u64> = BTreeMap::new();
     let (mut text, mut steps_above) = (String::new(), Vec::new());
     for fault in &faults {
         let listed = listed.entry(fault.code).or_default();
@@ -65,17 +65,12 @@ pub fn text(findings: &Findings, paint: Paint) -> String {
 }
 
 /// Whether [`text`] shows `fault`.
-pub(crate) fn is_listed(findings: &Findings, fault: &Fault) -> bool {
-    findings
-        .iter()
-        .any(|it| Fault::from(it) == *fault && findings.with_code(it.code) <= LISTED_PER_CODE)
+pub(crate) fn is_listed(findings: &Findings, fault: &Finding) -> bool {
+    findings.iter().any(|it| it.repeats(fault) && findings.with_code(it.code) <= LISTED_PER_CODE)
 }
 
-#[doc(hidden)]
-pub use crate::compat::findings::*;
-
 /// Like [`text`], but of the info-level findings only the first of each code is listed.
-pub fn brief(findings: &Findings, paint: Paint) -> String {
+pub(crate) fn brief(findings: &Findings, paint: Paint) -> String {
     if paint.is_brief {
         return text(findings, paint);
     }
@@ -179,7 +174,7 @@ fn details(kind: &FaultKind) -> Vec<(&'static str, String)> {
 }
 
 /// Counts such as `1 error, 2 warnings`; `None` if there are no findings.
-pub fn counts(findings: &Findings) -> Option<String> {
+pub(crate) fn counts(findings: &Findings) -> Option<String> {
     counts_of(findings.errors(), findings.warnings(), findings.infos())
 }
 
@@ -192,20 +187,15 @@ pub(super) fn counts_of(errors: u64, warnings: u64, infos: u64) -> Option<String
     (!counts.is_empty()).then(|| counts.join(", "))
 }
 
-/// The commands that explain the three most severe codes.
-pub fn explain_commands(findings: &Findings) -> Vec<String> {
-    codes_to_explain(findings).into_iter().map(explain_command).collect()
-}
-
-pub(crate) fn explain_command(code: Rule) -> String {
+pub(crate) fn explain_command(code: Code) -> String {
     format!("raftlog explain {code}")
 }
 
 /// The three most severe codes.
-pub(crate) fn codes_to_explain(findings: &Findings) -> Vec<Rule> {
-    let mut codes: Vec<(Severity, Rule)> =
+pub(crate) fn codes_to_explain(findings: &Findings) -> Vec<Code> {
+    let mut codes: Vec<(Severity, Code)> =
         findings.iter().map(|fault| (fault.severity, fault.code)).collect();
-    codes.order_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
+    codes.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
     let mut seen = BTreeSet::new();
     codes.retain(|(_, code)| seen.insert(*code));
     codes.into_iter().take(3).map(|(_, code)| code).collect()
@@ -219,13 +209,13 @@ mod tests {
     use super::*;
     use crate::model::{GroupId, LogIndex, Place};
 
-    fn checksum() -> Fault {
+    fn checksum() -> Finding {
         let place = Place {
             file: Arc::from(Path::new("a\u{1b}.redb")),
             offset_bytes: 8192,
             len_bytes: 4096,
         };
-        Fault::new(
+        Finding::new(
             Code::DAMAGED_DATABASE,
             FaultKind::Checksum {
                 what: "a leaf page",
@@ -241,7 +231,7 @@ mod tests {
     #[test]
     fn a_finding_has_message_place_and_values_without_control_characters() {
         assert_eq!(
-            lines(&checksum(), Paint::PLAIN),
+            lines_of(&checksum(), Paint::PLAIN),
             "error   R119  group \"evil\\x1b[31m\", index 7: checksum mismatch in a leaf page   \
              a\\x1b.redb, bytes 8192-12287\n\
              \x20             expected  aa\n\
@@ -261,19 +251,19 @@ mod tests {
             "              expected  aa",
             "              found     bb",
         ];
-        assert_eq!(Vec::from_iter(lines(&checksum(), narrow).lines()), expected);
+        assert_eq!(Vec::from_iter(lines_of(&checksum(), narrow).lines()), expected);
     }
 
     #[test]
     fn errors_come_first_and_unlisted_findings_are_counted() {
         let mut findings = Findings::default();
-        findings.add(Fault::new(
+        findings.push(Finding::new(
             Code::UNSEEN_SNAPSHOT,
             FaultKind::Note { found: "begins at 7".to_owned() },
         ));
         // Only 1,000 findings of one code are kept, but all are counted.
         for _ in 0..1_200 {
-            findings.add(checksum());
+            findings.push(checksum());
         }
         let text = text(&findings, Paint::PLAIN);
         assert!(text.starts_with("error   R119"), "{text}");
@@ -287,15 +277,15 @@ mod tests {
             "{brief}"
         );
         assert_eq!(counts(&findings).as_deref(), Some("1,200 errors, 1 note"));
-        assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R126"]);
+        assert_eq!(codes_to_explain(&findings), [Code::R119, Code::R126]);
     }
 
     #[test]
     fn a_code_with_several_severities_is_explained_once() {
         let mut findings = Findings::default();
-        findings.add(checksum());
-        findings.add(Fault { code: Code::UNDECODABLE, severity: Severity::Error, ..checksum() });
-        findings.add(Fault { severity: Severity::Warning, ..checksum() });
-        assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R122"]);
+        findings.push(checksum());
+        findings.push(Finding { code: Code::UNDECODABLE, severity: Severity::Error, ..checksum() });
+        findings.push(Finding { severity: Severity::Warning, ..checksum() });
+        assert_eq!(codes_to_explain(&findings), [Code::R119, Code::R122]);
     }
 }

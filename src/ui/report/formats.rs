@@ -9,7 +9,7 @@ use crate::ui::report::{Paint, words};
 
 /// The `result` field in the JSON output of `formats`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct Formats {
+pub(crate) struct Formats {
     /// Every format that raftlog recognises.
     pub formats: Vec<FormatLine>,
     /// The schemas that raftlog uses to find a log in a redb file.
@@ -18,7 +18,7 @@ pub struct Formats {
 
 /// One way to store a Raft log in redb tables.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct SchemaLine {
+pub(crate) struct SchemaLine {
     /// The name to pass to `--redb-schema`.
     pub name: &'static str,
     /// The project that uses it.
@@ -31,7 +31,7 @@ pub struct SchemaLine {
 
 /// A log format and what raftlog can do with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct FormatLine {
+pub(crate) struct FormatLine {
     /// The id to pass to `--from` and `--to`.
     pub id: &'static str,
     /// Whether raftlog reads it.
@@ -60,7 +60,7 @@ pub enum Groups {
 
 /// Limits of a format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct FormatLimits {
+pub(crate) struct FormatLimits {
     /// The lowest index that the format can store.
     pub index_min: u64,
     /// The lowest index allowed in a log converted from another format.
@@ -72,7 +72,7 @@ pub struct FormatLimits {
 
 impl Formats {
     /// The formats as a table.
-    pub fn text(&self, paint: Paint) -> String {
+    pub(crate) fn text(&self, paint: Paint) -> String {
         let mut grid = Grid::new(&["format", "read", "write", "groups", "recognised by"]);
         let yes_no = |yes: bool| if yes { "yes" } else { "no" }.to_owned();
         for format in &self.formats {

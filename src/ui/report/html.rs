@@ -36,16 +36,16 @@ pre { border: 1px solid var(--line); padding: .5rem; white-space: pre-wrap; }
 ";
 
 /// How many colours there are for bars.
-pub const COLORS: usize = 6;
+pub(crate) const COLORS: usize = 6;
 
 /// Escapes `text` for HTML.
-pub fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace('"', "&quot;").replace('\'', "&#39;")
 }
 
 /// Wraps `body`, which is already HTML, in a complete page.
-pub fn page(title: &str, body: &str) -> String {
+pub(crate) fn page(title: &str, body: &str) -> String {
     let title = escaped(title);
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
@@ -57,7 +57,7 @@ pub fn page(title: &str, body: &str) -> String {
 
 /// One bar of a chart, with whiskers for its range.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Bar {
+pub(crate) struct Bar {
     /// The label, shown on the left.
     pub label: String,
     /// The formatted value, shown on the right.
@@ -76,7 +76,7 @@ const WIDTH: f64 = 360.0;
 const ROW_HEIGHT: f64 = 30.0;
 
 /// A horizontal bar chart in SVG. `mark` is the value and label of a line across all bars.
-pub fn bars(title: &str, mark: Option<(f64, &str)>, bars: &[Bar]) -> String {
+pub(crate) fn bars(title: &str, mark: Option<(f64, &str)>, bars: &[Bar]) -> String {
     let ends = bars.iter().map(|bar| bar.range.1.max(bar.value));
     let longest = ends.chain(mark.map(|(at, _)| at)).fold(0.0_f64, f64::max);
     let scale = if longest > 0.0 { (WIDTH - 2.0) / longest } else { 0.0 };
@@ -128,11 +128,6 @@ pub struct Column {
     pub title: &'static str,
     /// Whether it contains numbers.
     pub is_number: bool,
-}
-
-/// A table.
-pub fn table(columns: &[Column], rows: &[Vec<String>]) -> String {
-    marked_table(columns, rows, &[])
 }
 
 /// A table that highlights the cells whose row and column are in `marks`.

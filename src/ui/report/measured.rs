@@ -12,10 +12,10 @@ use crate::ui::report::measured::workloads::{met_or_missed, with_range};
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, words};
 
-pub use page::html;
+pub(crate) use page::html;
 
 /// The figures as tables, one for each workload or log.
-pub fn text(result: &BenchResult, paint: Paint) -> String {
+pub(crate) fn text(result: &BenchResult, paint: Paint) -> String {
     let machine = machine(&result.machine, result.rounds);
     // The targets are those of raftlog's developers, and say nothing about the user's disk.
     let shows_targets = !paint.is_brief;

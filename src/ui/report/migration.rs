@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::migrate::{GroupPlan, Migration, Plan, Unconfirmed};
-use crate::model::{Findings, IndexRange, Rule};
+use crate::model::{Code, Findings, IndexRange};
 use crate::ui::report::rollback::Rollback;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
@@ -49,7 +49,7 @@ pub(crate) fn unconfirmed_text(
 }
 
 /// The plan of a dry run as text.
-pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
+pub(crate) fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
     plan_details(plan, paint) + &losses_text(plan, paint) + &findings::brief(found, paint)
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn plan_details(plan: &Plan, paint: Paint) -> String {
         line("note", &words::escaped_except_backslashes(note));
     }
     for code in &plan.accepted {
-        let title = Rule::parse(code).map(|rule| format!(": {}", rule.title()));
+        let title = Code::parse(code).map(|rule| format!(": {}", rule.title()));
         line("accepts", &format!("{code}{}", title.unwrap_or_default()));
     }
     text
@@ -95,7 +95,7 @@ pub(crate) fn left_out_text(count: usize, paint: Paint) -> String {
 }
 
 /// The losses, one per line.
-pub fn losses_text(plan: &Plan, paint: Paint) -> String {
+pub(crate) fn losses_text(plan: &Plan, paint: Paint) -> String {
     if plan.losses.is_empty() {
         return format!("{}\n", paint.good("loses nothing"));
     }
@@ -131,7 +131,12 @@ fn group_words(group: &GroupPlan) -> String {
 }
 
 /// What a finished migration did, as text. `elapsed_ms` is how long the whole command took.
-pub fn done_text(migration: &Migration, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
+pub(crate) fn done_text(
+    migration: &Migration,
+    found: &Findings,
+    elapsed_ms: u64,
+    paint: Paint,
+) -> String {
     let plan = &migration.plan;
     let (Some(copied), Some(compared)) = (&migration.copied, &migration.compared) else {
         // A dry run copies nothing.

@@ -45,15 +45,15 @@ pub(crate) mod table;
 mod verdict;
 pub mod words;
 
-pub use crate::compat::report::*;
 pub(crate) use envelope::{Advised, AdvisedEnvelope, Shown, ShownLine};
 pub use envelope::{
-    Envelope, ErrorNote, Source, SourceFile, SourceLayout, SourceLine, Sources, Summary,
-    SummaryLine, Tool, document, line,
+    Envelope, ErrorNote, Source, SourceFile, SourceLayout, Sources, Summary, document,
 };
+pub(crate) use envelope::{SourceLine, SummaryLine, line};
 pub use exit::{Exit, ExitNote};
-pub use formats::{FormatLimits, FormatLine, Formats, Groups, SchemaLine};
+pub use formats::Groups;
+pub(crate) use formats::{FormatLimits, FormatLine, Formats, SchemaLine};
 pub use output::Output;
 pub use progress::Progress;
 pub use style::{Color, Paint, Stream};
-pub use verdict::{StoreVerdict, Verdicts};
+pub use verdict::StoreVerdict;

@@ -39,12 +39,12 @@ struct State {
 
 impl Output {
     /// The real standard output.
-    pub fn stdout() -> Output {
+    pub(crate) fn stdout() -> Output {
         Output::to(Box::new(Watched(io::stdout())))
     }
 
     /// Writes to `sink` instead of standard output.
-    pub fn to(sink: Box<dyn Write + Send>) -> Output {
+    pub(crate) fn to(sink: Box<dyn Write + Send>) -> Output {
         // The write that fills the buffer may overshoot `BUFFER_BYTES`.
         let buffer = Vec::with_capacity(BUFFER_BYTES + 4096);
         let state = State { buffer, sink, stopped: None };
@@ -55,7 +55,7 @@ impl Output {
     ///
     /// # Errors
     /// Fails if the thread cannot be started.
-    pub fn flush_periodically(&mut self) -> io::Result<()> {
+    pub(crate) fn flush_periodically(&mut self) -> io::Result<()> {
         let (state, (flusher, ended)) = (Arc::clone(&self.state), channel());
         let thread = std::thread::Builder::new().name("flusher".to_owned());
         thread.spawn(move || flush_until_ended(&state, &ended))?;
@@ -65,7 +65,7 @@ impl Output {
 
     /// Calls `fill` to append to the buffer, and writes the buffer out if it is full. Returns
     /// `Break` if nothing more can be written.
-    pub fn fill(&mut self, fill: impl FnOnce(&mut Vec<u8>)) -> ControlFlow<()> {
+    pub(crate) fn fill(&mut self, fill: impl FnOnce(&mut Vec<u8>)) -> ControlFlow<()> {
         let mut state = lock(&self.state);
         if state.stopped.is_none() {
             fill(&mut state.buffer);
@@ -77,17 +77,17 @@ impl Output {
     }
 
     /// A writer that appends to this output.
-    pub fn pipe(&self) -> Pipe {
+    pub(crate) fn pipe(&self) -> Pipe {
         Pipe(Output { state: Arc::clone(&self.state), flusher: None })
     }
 
     /// Appends `text`. Returns the same as [`Output::fill`].
-    pub fn write(&mut self, text: &str) -> ControlFlow<()> {
+    pub(crate) fn write(&mut self, text: &str) -> ControlFlow<()> {
         self.fill(|buffer| buffer.extend_from_slice(text.as_bytes()))
     }
 
     /// Writes out what is buffered. Returns the same as [`Output::fill`].
-    pub fn flush(&mut self) -> ControlFlow<()> {
+    pub(crate) fn flush(&mut self) -> ControlFlow<()> {
         let mut state = lock(&self.state);
         state.write_out();
         state.flow()
@@ -97,7 +97,7 @@ impl Output {
     ///
     /// # Errors
     /// Fails if this or any earlier write failed.
-    pub fn finish(self) -> Result<(), Stopped> {
+    pub(crate) fn finish(self) -> Result<(), Stopped> {
         let mut state = lock(&self.state);
         state.write_out();
         state.stopped.take().map_or(Ok(()), Err)
@@ -109,7 +109,7 @@ pub struct Pipe(Output);
 
 impl Pipe {
     /// Appends `bytes`. Returns the same as [`Output::fill`].
-    pub fn append(&mut self, bytes: &[u8]) -> ControlFlow<()> {
+    pub(crate) fn append(&mut self, bytes: &[u8]) -> ControlFlow<()> {
         self.0.fill(|buffer| buffer.extend_from_slice(bytes))
     }
 }
@@ -204,7 +204,7 @@ pub(crate) fn call_under_way() -> Option<u64> {
 }
 
 /// Writes to standard error. Errors are ignored, because there is nowhere left to report them.
-pub fn tell(text: &str) {
+pub(crate) fn tell(text: &str) {
     let mut stderr = Watched(io::stderr().lock());
     let _result = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::inspect::{
     Contents, Directory, GroupView, Overview, SizeBucket, Stats, TimesView, UtcTime,
 };
-use crate::model::{EntryKind, Findings, LogState, Order, Server, VoteView};
+use crate::model::{EntryKind, Findings, LogState, Server, VoteView};
 use crate::store::embedded::EntryForm;
 use crate::store::raft_engine::is_peer;
 use crate::store::redb::described::RecordedLayout;
@@ -21,7 +21,7 @@ use crate::ui::report::{Paint, Source, contents, findings, space, words};
 const BAR_COLUMNS: usize = 32;
 
 /// Width of the longest label.
-pub const LABEL_COLUMNS: usize = "HardState".len();
+pub(crate) const LABEL_COLUMNS: usize = "HardState".len();
 
 /// Which view of a store to print.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,20 +92,7 @@ pub(super) fn labelled_lines(paint: Paint, lines: impl IntoIterator<Item = Line>
     lines.into_iter().filter_map(line).collect()
 }
 
-/// Renders the chosen view of a store as text, followed by the findings. If `shows_evidence` is
-/// true, the overview also says how the format was recognised.
-pub fn text(
-    view: View,
-    source: &Source,
-    overview: &Overview,
-    found: &Findings,
-    paint: Paint,
-    shows_evidence: bool,
-) -> String {
-    text_with_gaps(view, source, (overview, NotRead::default(), None), found, paint, shows_evidence)
-}
-
-/// As [`text`], for a store of which raftlog may not have read everything.
+/// The chosen view of a store as text, followed by the findings. raftlog may not have read all of it.
 pub(crate) fn text_with_gaps(
     view: View,
     source: &Source,
@@ -130,7 +117,7 @@ pub(crate) fn text_with_gaps(
     with_findings(text, found, paint)
 }
 
-/// As [`text`] for [`View::Stats`], with the statistics by key.
+/// As [`text_with_gaps`] for [`View::Stats`], with the statistics by key.
 pub(crate) fn statistics_text(
     source: &Source,
     overview: &Overview,
@@ -570,7 +557,7 @@ fn downgrade_note(source: &Source, stats: &Stats) -> String {
         "\ncheck before you downgrade: a server stops if it reads a request type it does not know\n"
             .to_owned();
     for (release, mut requests) in by_release.into_values().rev() {
-        requests.order();
+        requests.sort();
         let verb = if requests.len() == 1 { "does not know" } else { "does not know these:" };
         text.push_str(&format!("{program} before {release} {verb} {}\n", requests.join(", ")));
     }

@@ -43,7 +43,11 @@ pub struct Progress<'c> {
 impl<'c> Progress<'c> {
     /// Creates a progress display. `clock` must be monotonic. If `shows_notes` is set, the job's
     /// notes are printed too.
-    pub fn new(mode: Mode, shows_notes: bool, clock: &'c dyn Fn() -> Duration) -> Progress<'c> {
+    pub(crate) fn new(
+        mode: Mode,
+        shows_notes: bool,
+        clock: &'c dyn Fn() -> Duration,
+    ) -> Progress<'c> {
         let mode = match mode {
             Mode::Auto if !std::io::stderr().is_terminal() => Mode::Plain,
             mode => mode,
@@ -62,7 +66,7 @@ impl<'c> Progress<'c> {
     }
 
     /// Shows an event.
-    pub fn on(&mut self, event: &Event) {
+    pub(crate) fn on(&mut self, event: &Event) {
         match event {
             Event::Started { total_bytes, total_entries, .. } => {
                 self.phase_start = (self.clock)();
@@ -82,7 +86,7 @@ impl<'c> Progress<'c> {
     }
 
     /// Removes the bar, so that a result or an error can follow.
-    pub fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         self.bar = None;
     }
 
@@ -114,7 +118,7 @@ impl<'c> Progress<'c> {
     }
 
     /// Runs `print` with the bar hidden, so that its output appears above the bar.
-    pub fn with_bar_hidden<T>(&self, print: impl FnOnce() -> T) -> T {
+    pub(crate) fn with_bar_hidden<T>(&self, print: impl FnOnce() -> T) -> T {
         match &self.bar {
             Some(bar) => bar.suspend(print),
             None => print(),

@@ -13,9 +13,6 @@ use crate::ui::report::changed::REFUSED_HEADING;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, bases, findings, words};
 
-#[doc(hidden)]
-pub use crate::compat::repaired::*;
-
 /// Maximum number of groups that are described; the others are only counted.
 const GROUPS_SHOWN: usize = 10;
 const PERHAPS_COMPLETE: &str = "complete, as far as raftlog can tell";
@@ -71,7 +68,7 @@ pub(crate) fn report(
     paint: Paint,
 ) -> String {
     // A file that was cut looks like an incomplete write.
-    let is_cut = found.count(Code::TORN_WRITE) > 0 && repair.wholeness() == Wholeness::Whole;
+    let is_cut = found.with_code(Code::TORN_WRITE) > 0 && repair.wholeness() == Wholeness::Whole;
     let mut text = match heading {
         Heading::Verdict { source, out, pointer } => {
             let [source, out] = [source, out].map(words::escaped_except_backslashes);

@@ -63,10 +63,12 @@ impl Rollback {
             ));
         }
         // This obstacle ends with the next start, so it does not change the route.
-        if let Err(StoreError::Refused { what, way_out, .. }) = refuse_change(fs, opened) {
+        if let Err(StoreError::Refused { what, next_step, .. }) = refuse_change(fs, opened) {
             rollback.summary =
-                format!("refused for now: {way_out}. After that: {}", rollback.summary);
-            rollback.reasons.insert(0, format!("a rollback is refused, because {what}; {way_out}"));
+                format!("refused for now: {next_step}. After that: {}", rollback.summary);
+            rollback
+                .reasons
+                .insert(0, format!("a rollback is refused, because {what}; {next_step}"));
         }
         Some(rollback)
     }

@@ -17,12 +17,6 @@ pub(crate) const ALL_NAMES: [&str; 22] = [
     "discard", "ls", "get", "dump",
 ];
 
-/// Those of the first releases. The length is part of its type.
-pub const NAMES: [&str; 14] = [
-    "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
-    "simulate", "repair", "formats", "bench", "summary",
-];
-
 /// What `inspect` prints: the envelope of an overview, or each line of a stream.
 #[derive(Serialize, JsonSchema)]
 #[serde(untagged)]

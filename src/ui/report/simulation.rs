@@ -18,7 +18,7 @@ mod timeline;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Order, Severity};
+use crate::model::Severity;
 use crate::simulate::experiment::ExperimentResult;
 use crate::simulate::process::ProcessEntries;
 use crate::simulate::{
@@ -29,11 +29,9 @@ use crate::ui::report::table::{Grid, StreamingTable};
 use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
 
 pub(crate) use answer::Answer;
-pub use answer::text as answer;
 pub(crate) use levels::{Measured, Setting};
 use observed::Observed;
-pub use page::page;
-pub(crate) use page::page_with;
+pub(crate) use page::page;
 
 /// The conclusion for an operator who may have meant the engine of a server.
 const OTHER_ENGINE: &str =
@@ -54,7 +52,7 @@ const SAMPLES: &str =
     "`can lose` is a guarantee; `lost` and `oldest ms` are only what this run observed";
 
 /// The JSON output of `simulate`.
-pub fn envelope(
+pub(crate) fn envelope(
     outcome: &Outcome,
     source: Option<Source>,
     exit: Exit,
@@ -72,14 +70,14 @@ pub(crate) struct Answered<'a> {
     #[serde(flatten)]
     figures: &'a Simulated,
     #[serde(flatten)]
-    additions: Additions,
+    conclusions: Conclusions,
     /// For each mode and profile, the simulated crash that lost the most acknowledged entries.
     worst_crashes: Vec<Observed>,
 }
 
-/// The results that the closed type [`Simulated`] has no fields for.
+/// What the command concludes from a simulation, or measures besides it.
 #[derive(Default, Serialize, JsonSchema)]
-pub(crate) struct Additions {
+pub(crate) struct Conclusions {
     /// Which level suits the log on the disk; null with `--replay` and `--process`.
     pub answer: Option<Answer>,
     /// One crash of the log's entries in each mode; null with `--replay` and `--process`, and after
@@ -91,30 +89,30 @@ pub(crate) struct Additions {
     pub process_entries: Option<ProcessEntries>,
 }
 
-impl Additions {
+impl Conclusions {
     /// Whether a crash of the experiment lost more than its mode allows.
     pub(crate) fn has_violation(&self) -> bool {
         self.experiment.as_ref().is_some_and(|result| !result.is_within_guarantees())
     }
 }
 
-/// As [`envelope`], with the additions.
+/// As [`envelope`], with the conclusions.
 pub(crate) fn envelope_with(
     simulation: &Simulation,
-    additions: Additions,
+    conclusions: Conclusions,
     source: Option<Source>,
     exit: Exit,
     elapsed_ms: u64,
 ) -> Envelope<Answered<'_>, Summary, Finding> {
     let (outcome, worst_crashes) = (&simulation.outcome, Observed::all(simulation));
     let Envelope { mut summary, findings, .. } = envelope(outcome, None, exit, elapsed_ms);
-    summary.promise_kept &= !additions.has_violation();
-    let result = Some(Answered { figures: &outcome.result, additions, worst_crashes });
+    summary.promise_kept &= !conclusions.has_violation();
+    let result = Some(Answered { figures: &outcome.result, conclusions, worst_crashes });
     Envelope { source, result, ..Envelope::empty("simulate", summary, findings, exit) }
 }
 
 /// The JSON output of a simulation that failed.
-pub fn failed(
+pub(crate) fn failed(
     error: ErrorNote,
     exit: Exit,
     elapsed_ms: u64,
@@ -173,7 +171,7 @@ fn observations(result: &Simulated, profile: &str, paint: Paint) -> String {
 }
 
 /// The lines above the table: what is simulated, and what is assumed.
-pub fn header(options: &Options, paint: Paint) -> String {
+pub(crate) fn header(options: &Options, paint: Paint) -> String {
     let engine = match options.engine {
         Engine::Fastlog => String::new(),
         other => format!("engine {}   ", other.as_str()),
@@ -205,7 +203,7 @@ pub struct Rows {
 
 impl Rows {
     /// Creates the table. It has a profile column only if `options` selects several profiles.
-    pub fn new(options: &Options) -> Rows {
+    pub(crate) fn new(options: &Options) -> Rows {
         let has_several_profiles = options.profiles.len() > 1;
         let mut columns = vec![(">level", 5)];
         columns.extend(has_several_profiles.then_some(("profile", 12)));
@@ -225,12 +223,12 @@ impl Rows {
     }
 
     /// The header row.
-    pub fn heading(&mut self, paint: Paint) -> String {
+    pub(crate) fn heading(&mut self, paint: Paint) -> String {
         self.columns.header(paint)
     }
 
     /// The row of a mode.
-    pub fn row(&mut self, mode: &ModeResult, groups: u64) -> String {
+    pub(crate) fn row(&mut self, mode: &ModeResult, groups: u64) -> String {
         let mut cells = vec![mode.durability.to_string()];
         if self.has_several_profiles {
             cells.push(mode.profile.to_owned());
@@ -292,7 +290,7 @@ fn is_raft_fastlog(result: &Simulated) -> bool {
 }
 
 /// The text below the table: totals, chart, faults, other jobs and findings.
-pub fn footer(outcome: &Outcome, paint: Paint) -> String {
+pub(crate) fn footer(outcome: &Outcome, paint: Paint) -> String {
     let result = &outcome.result;
     let sum = |of: fn(&ModeResult) -> u64| result.modes.iter().map(of).sum::<u64>();
     let refused = words::grouped(sum(|mode| mode.refused));
@@ -502,12 +500,7 @@ fn levels_text(result: &Simulated) -> String {
 }
 
 /// Renders the result of a run that kills processes instead of simulating power cuts.
-pub fn processes(outcome: &Outcome, paint: Paint) -> String {
-    processes_with(outcome, None, paint)
-}
-
-/// As [`processes`], with the numbers of entries.
-pub(crate) fn processes_with(
+pub(crate) fn processes(
     outcome: &Outcome,
     entries: Option<ProcessEntries>,
     paint: Paint,
@@ -554,7 +547,7 @@ fn callers_text(result: &Simulated) -> String {
 /// The modes, the one with the strongest guarantee first. What a run observed does not matter.
 fn modes_by_guarantee(result: &Simulated) -> Vec<&ModeResult> {
     let mut modes: Vec<&ModeResult> = result.modes.iter().collect();
-    modes.order_by_key(|mode| levels::rank_of(mode, result));
+    modes.sort_by_key(|mode| levels::rank_of(mode, result));
     modes
 }
 
@@ -628,12 +621,6 @@ fn findings_text(findings: &[Finding], paint: Paint) -> String {
     text
 }
 
-/// A replayed case with all its details.
-pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> String {
-    replayed_with(replayed, None, findings, paint)
-}
-
-/// The released type [`Replayed`] counts only operations.
 fn recovered_operations(replayed: &Replayed) -> String {
     let recovered = replayed.recovered.map_or_else(|| "no valid prefix".to_owned(), words::grouped);
     format!(
@@ -643,8 +630,8 @@ fn recovered_operations(replayed: &Replayed) -> String {
     )
 }
 
-/// As [`replayed`], with what the crash left of each group.
-pub(crate) fn replayed_with(
+/// A replayed case with all its details, and what the crash left of each group.
+pub(crate) fn replay_text(
     replayed: &Replayed,
     groups: Option<&[GroupLoss]>,
     findings: &[Finding],

@@ -5,8 +5,8 @@ use serde::Serialize;
 
 use crate::assess::{Assessment, Status};
 use crate::backup::{GroupNote, Manifest, Provenance};
+use crate::model::Code;
 use crate::model::Durability;
-use crate::model::Rule;
 use crate::ui::options::{Options, WordedOption};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Advised, Paint, StoreVerdict, archive, words};
@@ -28,7 +28,7 @@ pub(crate) struct VerdictWithStart {
     /// The first word of the text.
     status: Status,
     /// The code of the finding that decides the status; null if there is none.
-    cause: Option<Rule>,
+    cause: Option<Code>,
     /// Who votes in its cluster: `sole`, `several` or `unknown`.
     voters: &'static str,
     /// Present if the log is that of an application whose state raftlog has not checked.

@@ -13,7 +13,7 @@ use crate::inspect::{
     Checksum, EntryItem, EntryLine, Filter, Headlines, PayloadMode, RecordItem, RecordLine,
     SnapshotLine, Status, UtcTime, json_escaped,
 };
-use crate::model::{EntryKind, Finding, Findings, Place, Rule, Severity};
+use crate::model::{Code, EntryKind, Finding, Findings, Place, Severity};
 use crate::store::Store;
 use crate::ui::report::Advised;
 use crate::ui::report::entry_json::EntryJson;
@@ -183,7 +183,13 @@ impl Text {
 
 impl Stream {
     /// Creates a stream. The text form has a group column only if `with_group` is set.
-    pub fn new(output: Output, form: Form, items: Items, with_group: bool, paint: Paint) -> Stream {
+    pub(crate) fn new(
+        output: Output,
+        form: Form,
+        items: Items,
+        with_group: bool,
+        paint: Paint,
+    ) -> Stream {
         let writer = match form {
             Form::Text => Writer::Text(Text::new(items, with_group, paint)),
             Form::Jsonl => Writer::Jsonl {
@@ -212,7 +218,7 @@ impl Stream {
     }
 
     /// Highlights the search terms of `filter`, if colour is enabled.
-    pub fn highlight(&mut self, filter: &Filter) {
+    pub(crate) fn highlight(&mut self, filter: &Filter) {
         if let Writer::Text(text) = &mut self.writer {
             let wanted = filter.text.iter().chain(&filter.key).filter(|text| !text.is_empty());
             // Decoded payloads are shown as JSON, which escapes some characters.
@@ -264,7 +270,7 @@ impl Stream {
     ///
     /// # Errors
     /// When the background flusher cannot be started.
-    pub fn begin(&mut self, source: &Source) -> io::Result<ControlFlow<()>> {
+    pub(crate) fn begin(&mut self, source: &Source) -> io::Result<ControlFlow<()>> {
         self.output.flush_periodically()?;
         let flow = match &mut self.writer {
             // This table prints its headings with its first rows.
@@ -325,7 +331,7 @@ impl Stream {
     }
 
     /// Prints an item for `--entries`. Returns `Break` when nothing more can be written.
-    pub fn entry(&mut self, item: &EntryItem<'_>) -> ControlFlow<()> {
+    pub(crate) fn entry(&mut self, item: &EntryItem<'_>) -> ControlFlow<()> {
         self.entry_in(item, None)
     }
 
@@ -336,7 +342,7 @@ impl Stream {
         store: Option<&dyn Store>,
     ) -> ControlFlow<()> {
         let entry = match item {
-            EntryItem::Finding(fault) => return self.finding(&(*fault).clone().into()),
+            EntryItem::Finding(fault) => return self.finding(fault),
             EntryItem::Entry(entry) => *entry,
         };
         if !self.has_terms && !matches!(self.writer, Writer::History(..)) {
@@ -384,9 +390,9 @@ impl Stream {
     }
 
     /// Prints an item for `--records`. Returns `Break` when nothing more can be written.
-    pub fn record(&mut self, item: &RecordItem<'_>) -> ControlFlow<()> {
+    pub(crate) fn record(&mut self, item: &RecordItem<'_>) -> ControlFlow<()> {
         match item {
-            RecordItem::Finding(fault) => self.finding(&(*fault).clone().into()),
+            RecordItem::Finding(fault) => self.finding(fault),
             RecordItem::Record(record) => {
                 self.item(*record, |record, text| cells(record, &RECORD_COLUMNS, text))
             }
@@ -425,7 +431,7 @@ impl Stream {
         self.release()?;
         // A note on an entry explains the rows between which it stands.
         let is_aside = finding.severity == Severity::Info
-            && (matches!(finding.code, Rule::STATE_MISMATCH | Rule::STRAY_FILES)
+            && (matches!(finding.code, Code::STATE_MISMATCH | Code::STRAY_FILES)
                 || finding.index.is_none() && !super::causes::affects_decision(finding));
         match &self.writer {
             Writer::Text(Text { paint, .. }) | Writer::History(_, paint)
@@ -449,17 +455,17 @@ impl Stream {
     }
 
     /// Flushes buffered output. Returns `Break` when nothing more can be written.
-    pub fn flush(&mut self) -> ControlFlow<()> {
+    pub(crate) fn flush(&mut self) -> ControlFlow<()> {
         self.output.flush()
     }
 
     /// Number of entries or records printed so far.
-    pub fn shown_count(&self) -> u64 {
+    pub(crate) fn shown_count(&self) -> u64 {
         self.shown_count
     }
 
     /// Findings so far.
-    pub fn findings(&self) -> &Findings {
+    pub(crate) fn findings(&self) -> &Findings {
         &self.found
     }
 
@@ -467,7 +473,7 @@ impl Stream {
     ///
     /// # Errors
     /// When this or any earlier write failed.
-    pub fn end(
+    pub(crate) fn end(
         mut self,
         items: u64,
         summary: Summary,
@@ -611,7 +617,7 @@ pub(super) fn highlight(data: &str, texts: &[String], paint: Paint) -> String {
 }
 
 /// Shortens `2026-11-21T08:36:01.417000000Z` to `2026-11-21 08:36:01.417Z`.
-pub fn shown_time(time: &str) -> String {
+pub(crate) fn shown_time(time: &str) -> String {
     match time.get(..23) {
         Some(to_milliseconds) => format!("{}Z", to_milliseconds.replace('T', " ")),
         None => time.to_owned(),

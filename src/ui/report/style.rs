@@ -45,10 +45,10 @@ pub struct Paint {
 
 impl Paint {
     /// No colour, no width: for files and pipes.
-    pub const PLAIN: Paint = Paint { colored: false, is_brief: false, width: None };
+    pub(crate) const PLAIN: Paint = Paint { colored: false, is_brief: false, width: None };
 
     /// Detects the colour support and width of `stream`.
-    pub fn of(stream: Stream, color: Color) -> Paint {
+    pub(crate) fn of(stream: Stream, color: Color) -> Paint {
         match stream {
             Stream::Stdout => Paint::on(&std::io::stdout(), color),
             Stream::Stderr => Paint::on(&std::io::stderr(), color),
@@ -95,37 +95,37 @@ impl Paint {
     }
 
     /// Whether colour is used.
-    pub fn is_colored(self) -> bool {
+    pub(crate) fn is_colored(self) -> bool {
         self.colored
     }
 
     /// Styles a heading or a label.
-    pub fn strong(self, text: impl Display) -> String {
+    pub(crate) fn strong(self, text: impl Display) -> String {
         self.paint(Style::new().bold(), text)
     }
 
     /// Styles a good result.
-    pub fn good(self, text: impl Display) -> String {
+    pub(crate) fn good(self, text: impl Display) -> String {
         self.paint(AnsiColor::Green.on_default(), text)
     }
 
     /// Styles something that the operator should check.
-    pub fn warning(self, text: impl Display) -> String {
+    pub(crate) fn warning(self, text: impl Display) -> String {
         self.paint(AnsiColor::Yellow.on_default().bold(), text)
     }
 
     /// Styles an error or a bad result.
-    pub fn bad(self, text: impl Display) -> String {
+    pub(crate) fn bad(self, text: impl Display) -> String {
         self.paint(AnsiColor::Red.on_default().bold(), text)
     }
 
     /// Highlights a search match.
-    pub fn found(self, text: impl Display) -> String {
+    pub(crate) fn found(self, text: impl Display) -> String {
         self.paint(AnsiColor::Red.on_default().bold().underline(), text)
     }
 
     /// Dims less important text.
-    pub fn faint(self, text: impl Display) -> String {
+    pub(crate) fn faint(self, text: impl Display) -> String {
         self.paint(Style::new().dimmed(), text)
     }
 

@@ -1,24 +1,15 @@
 //! The verdict of `verify` on a store or an archive.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::backup::{self, Foreign};
-use crate::model::{Findings, Rule};
-use crate::ui::report::diagnosis::Diagnosis;
+use crate::model::{Code, Findings};
 use crate::ui::report::table::detail;
 use crate::ui::report::{ErrorNote, Paint, findings, words};
 use crate::verify;
-
-/// `result` of `verify`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct Verdicts {
-    /// One for each PATH, in the order given.
-    pub stores: Vec<StoreVerdict>,
-}
 
 /// The verdict on one PATH.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -55,7 +46,7 @@ pub struct StoreVerdict {
 
 impl StoreVerdict {
     /// The verdict on a store that was verified.
-    pub fn of_store(verdict: verify::Verdict) -> StoreVerdict {
+    pub(crate) fn of_store(verdict: verify::Verdict) -> StoreVerdict {
         StoreVerdict {
             path: verdict.path,
             format: Some(verdict.format),
@@ -72,7 +63,7 @@ impl StoreVerdict {
     }
 
     /// The verdict on an archive that was verified. `sound` means no errors and no warnings.
-    pub fn of_archive(
+    pub(crate) fn of_archive(
         path: String,
         level: String,
         checked: &backup::Checked,
@@ -104,23 +95,8 @@ impl StoreVerdict {
     }
 
     /// The result for a store or archive that could not be verified.
-    pub fn of_failure(path: String, level: String, error: ErrorNote) -> StoreVerdict {
+    pub(crate) fn of_failure(path: String, level: String, error: ErrorNote) -> StoreVerdict {
         StoreVerdict { path, level, error: Some(error), ..StoreVerdict::default() }
-    }
-
-    /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
-    pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
-        let path = Path::new(&self.path);
-        let diagnosis = Diagnosis {
-            assessment: &crate::assess::Assessment::of_report(Default::default()),
-            path,
-            verdict: self,
-            findings: found,
-            start: None,
-            backup: None,
-            is_wrapped: false,
-        };
-        diagnosis.headline(paint) + &self.details("", found, elapsed_ms, paint)
     }
 
     /// Whether it is about a log, and not about an archive or a file with a server's state.
@@ -145,7 +121,7 @@ impl StoreVerdict {
         paint: Paint,
     ) -> String {
         if self.error.is_some() {
-            let why = match found.with_code(Rule::UNFINISHED_CHANGE) {
+            let why = match found.with_code(Code::UNFINISHED_CHANGE) {
                 0 => "  because of this damage, nothing else can be read\n",
                 _ => "  nothing else can be read until the change is finished or reverted\n",
             };

@@ -4,11 +4,8 @@ use std::path::Path;
 
 use crate::model::{GroupId, IndexRange, LogIndex, Place, VoteView};
 
-#[doc(hidden)]
-pub use crate::compat::words::*;
-
 /// A number with its digits in groups of three: `1,000,000`.
-pub fn grouped(number: u64) -> String {
+pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
     for (at, digit) in digits.chars().enumerate() {
@@ -21,7 +18,7 @@ pub fn grouped(number: u64) -> String {
 }
 
 /// A size in the largest binary unit that keeps the number at least 1: `512 B`, `241.7 KiB`.
-pub fn size(bytes: u64) -> String {
+pub(crate) fn size(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if bytes < 1024 {
         return format!("{bytes} B");
@@ -38,7 +35,7 @@ pub fn size(bytes: u64) -> String {
 }
 
 /// A duration in milliseconds: `4 ms`, `2.1 s`, `1m32s`, `2h05m`.
-pub fn duration(milliseconds: u64) -> String {
+pub(crate) fn duration(milliseconds: u64) -> String {
     let seconds = milliseconds / 1000;
     match milliseconds {
         0..1_000 => format!("{milliseconds} ms"),
@@ -49,7 +46,7 @@ pub fn duration(milliseconds: u64) -> String {
 }
 
 /// A number with its noun: `1 entry`, `2 entries`.
-pub fn count(number: u64, one: &str, many: &str) -> String {
+pub(crate) fn count(number: u64, one: &str, many: &str) -> String {
     format!("{} {}", grouped(number), if number == 1 { one } else { many })
 }
 
@@ -59,7 +56,7 @@ pub(super) fn entries_with_payload(number: u64, payload_bytes: u64) -> String {
 }
 
 /// The range from `first` to `last`: `1 … 613`, `7`, or `none`.
-pub fn index_span(first: Option<LogIndex>, last: Option<LogIndex>) -> String {
+pub(crate) fn index_span(first: Option<LogIndex>, last: Option<LogIndex>) -> String {
     match (first, last) {
         (Some(first), Some(last)) if first == last => grouped(first.0),
         (Some(first), Some(last)) => format!("{} … {}", grouped(first.0), grouped(last.0)),
@@ -74,7 +71,7 @@ pub(crate) fn range(range: &IndexRange) -> String {
 
 /// Makes untrusted text safe for a terminal by escaping control characters, backslashes, and
 /// characters that reorder or hide text.
-pub fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
@@ -107,19 +104,19 @@ pub(super) fn is_invisible(c: char) -> bool {
 }
 
 /// A path, escaped for a terminal.
-pub fn path(path: &Path) -> String {
+pub(crate) fn path(path: &Path) -> String {
     escaped_except_backslashes(&path.to_string_lossy())
 }
 
 /// Like [`escaped`], but leaves backslashes alone. Use it for text that contains a path or has
 /// already been escaped.
-pub fn escaped_except_backslashes(text: &str) -> String {
+pub(crate) fn escaped_except_backslashes(text: &str) -> String {
     escaped(text).replace("\\\\", "\\")
 }
 
 /// The node that this node voted for, if it is recorded. With `in_hex`, a numeric id is shown in
 /// hexadecimal, which is how some servers write member ids.
-pub fn candidate(vote: &VoteView, in_hex: bool) -> Option<String> {
+pub(crate) fn candidate(vote: &VoteView, in_hex: bool) -> Option<String> {
     match (vote.number(), &vote.candidate, &vote.candidate_hex) {
         (Some(number), ..) if in_hex => Some(format!("{number:x}")),
         (_, Some(text), _) => Some(escaped(text)),
@@ -140,7 +137,7 @@ pub(super) fn or_dash(value: Option<impl ToString>) -> String {
 
 /// The name of a group in text output: `-` for the unnamed group, and quotes around a name that
 /// could be misread.
-pub fn group(group: &GroupId) -> String {
+pub(crate) fn group(group: &GroupId) -> String {
     match group.name() {
         None => "-".to_owned(),
         Some(name) => {
@@ -154,7 +151,7 @@ pub fn group(group: &GroupId) -> String {
 }
 
 /// File, offset and length: `raft.redb @ 8,192 + 312`. Only the file if both numbers are zero.
-pub fn place(place: &Place) -> String {
+pub(crate) fn place(place: &Place) -> String {
     if (place.offset_bytes, place.len_bytes) == (0, 0) {
         return path(&place.file);
     }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use raftlog::change::{Error, Lease, Node, Origin};
 use raftlog::event::Unobserved;
-use raftlog::model::Rule;
+use raftlog::model::Code;
 use raftlog::model::change::{Action, Losses};
 use raftlog::store::OpenOptions;
 use raftlog::store::open::recognise;
@@ -156,7 +156,7 @@ impl<'c> Trial<'c> {
         let node = Node::at(fs, self.case.path.as_ref(), &OpenOptions::default())?;
         let (clock, observer) = (SimClock::new(), &mut Unobserved);
         match command {
-            Command::Discard => node.discard(Some(ATTIC.as_ref()), false, observer).map(drop),
+            Command::Discard => node.discard(&[], Some(ATTIC.as_ref()), false, observer).map(drop),
             Command::Finish => Lease::take(node, &clock)?.finish(false, observer).map(drop),
             Command::Revert => Lease::take(node, &clock)?.revert(None, false, observer).map(drop),
             Command::Execute => {
@@ -260,9 +260,9 @@ impl<'c> Trial<'c> {
         let fs: Arc<dyn Fs> = Arc::new(SimFs::on(disk.clone()));
         let error = recognise(&fs, self.case.path.as_ref(), &OpenOptions::default()).err();
         let is_reported = error
-            .is_some_and(|it| it.finding().is_some_and(|it| it.code == Rule::UNFINISHED_CHANGE));
+            .is_some_and(|it| it.finding().is_some_and(|it| it.code == Code::UNFINISHED_CHANGE));
         ensure(is_reported == is_unfinished(disk), || format!("R137 is wrong for {status:?}"))?;
-        let ways_out: &[(Command, bool)] = match status.as_str() {
+        let next_steps: &[(Command, bool)] = match status.as_str() {
             "applying" => &[(Command::Finish, true), (Command::Revert, false)],
             "reverting" => &[(Command::Finish, false)],
             "applied" => {
@@ -271,7 +271,7 @@ impl<'c> Trial<'c> {
             _ => ensure_same(&files, &self.old, "not applied")
                 .map(|()| &[(Command::Execute, true)])?,
         };
-        for &(command, gives_new) in ways_out {
+        for &(command, gives_new) in next_steps {
             let run = self.run_well(disk, command);
             match cuts.filter(|_| is_unfinished(disk)) {
                 Some(cuts) => self.judge_run(&run, cuts)?,
@@ -297,20 +297,20 @@ impl<'c> Trial<'c> {
             }
             None => files::write(&fs, &Path::new(log).join("wal-meta.db"), b"later"),
         }
-        let (disk, mut has_way_out) = (fs.disk(), !is_unfinished(disk));
+        let (disk, mut has_next_step) = (fs.disk(), !is_unfinished(disk));
         let written = outside(&files_of(&disk), barred);
         for command in [Command::Finish, Command::Revert, Command::Discard] {
-            if command != Command::Discard || !has_way_out {
+            if command != Command::Discard || !has_next_step {
                 let run = self.run_well(&disk, command);
                 ensure_same(
                     &outside(&files_of(&run.end), barred),
                     &written,
                     &format!("{command:?}"),
                 )?;
-                has_way_out |= !is_unfinished(&run.end);
+                has_next_step |= !is_unfinished(&run.end);
             }
         }
-        ensure(has_way_out, || "every command refuses".into())
+        ensure(has_next_step, || "every command refuses".into())
     }
 
     /// Whether `discard --to` has copied the old files. A directory with its final name must be complete.

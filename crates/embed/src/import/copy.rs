@@ -243,7 +243,8 @@ impl<'s> Source<'s> {
     pub(super) fn difference(&self, path: &Path) -> Result<Option<String>, Error> {
         let program = &self.settings.program;
         let copy = FastLogStore::open(&self.settings.fs, path)?;
-        let damage = copy.opening_faults().iter().find(|fault| fault.severity == Severity::Error);
+        let damage =
+            copy.opening_findings().into_iter().find(|fault| fault.severity == Severity::Error);
         if let Some(fault) = damage {
             return Err(StoreError::from(fault.clone()).into());
         }

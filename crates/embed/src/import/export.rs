@@ -119,7 +119,7 @@ impl<A: Adapter> Export<A> {
             self.base = Some(Base::Unreadable { imported: base.clone(), why });
             return discard_copy(files, &self.old);
         }
-        Err(self.with_way_out(self.open_error(why)))
+        Err(self.with_next_step(self.open_error(why)))
     }
 
     fn open_error(&self, why: String) -> Error {
@@ -128,7 +128,7 @@ impl<A: Adapter> Export<A> {
 
     /// Adds advice to an error of the program's store: the base may have caused the error, and an export
     /// without the base may succeed.
-    pub fn with_way_out(&self, mut error: Error) -> Error {
+    pub fn with_next_step(&self, mut error: Error) -> Error {
         let Error::OwnStore { why, .. } = &mut error else { return error };
         match &self.base {
             Some(Base::Imported(imported) | Base::Unreadable { imported, .. }) => {
@@ -151,7 +151,8 @@ impl<A: Adapter> Export<A> {
         if let Some(Base::Keys(seed)) = &self.base {
             let written = Target::check(Arc::clone(files.0), &self.store, true)
                 .and_then(|target| seed.write(target));
-            return written.map_err(|error| self.with_way_out(self.open_error(error.to_string())));
+            return written
+                .map_err(|error| self.with_next_step(self.open_error(error.to_string())));
         }
         let Some(Base::Imported(base) | Base::Shared(base)) = &self.base else { return Ok(()) };
         let closed = self.hold(base)?;
@@ -268,7 +269,7 @@ impl<A: Adapter> Export<A> {
         if let Some(Base::Unreadable { why, .. }) = &self.base
             && files.begins_with(&self.store, REDB)
         {
-            return Err(self.with_way_out(self.open_error(why.clone())));
+            return Err(self.with_next_step(self.open_error(why.clone())));
         }
         let _closed = self.hold(&self.store)?;
         for path in files_of_copy(files, &self.old)? {

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::Error;
 use crate::builder::Settings;
 use crate::import::old_group::cannot_import;
-use raftlog_model::{Fault, GroupId, IndexRange, Severity};
+use raftlog_model::{Finding, GroupId, IndexRange, Severity};
 use raftlog_store_core::api::{Level, RedbSchema, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{GroupLayout, Marks, RustLibrary};
@@ -21,7 +21,7 @@ pub(super) fn never_cancel(_: u64) -> ControlFlow<()> {
 /// Refuses the log at `path` if one of the `faults` is an error.
 pub(super) fn refuse_damage<'f>(
     path: &Path,
-    faults: impl IntoIterator<Item = &'f Fault>,
+    faults: impl IntoIterator<Item = &'f Finding>,
 ) -> Result<(), Error> {
     let Some(fault) = faults.into_iter().find(|fault| fault.severity == Severity::Error) else {
         return Ok(());
@@ -157,7 +157,7 @@ fn check(settings: &Settings, path: &Path, store: Box<dyn Store>) -> Result<Box<
 /// Returns `store`, unless it has a damaged page or entry.
 fn check_contents(path: &Path, store: Box<dyn Store>) -> Result<Box<dyn Store>, Error> {
     let checked = store.check(Level::Full, &mut never_cancel)?;
-    refuse_damage(path, store.opening_faults().iter().chain(&checked.faults))?;
+    refuse_damage(path, store.opening_findings().iter().chain(&checked.findings))?;
     for group in store.groups()? {
         for head in store.heads(&group, IndexRange::ALL)? {
             refuse_damage(path, &head?.faults)?;

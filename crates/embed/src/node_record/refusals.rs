@@ -7,6 +7,7 @@ use crate::Error;
 use crate::builder::Settings;
 use crate::import::files::Files;
 use crate::import::{upgrade_step, warn};
+use crate::neighbours::is_declared;
 use crate::node_record::groups_of;
 use raftlog_fastlog::FastLog;
 use raftlog_store_core::app_files::{AppFiles, StateStore, continues_state, purged_up_to};
@@ -44,7 +45,10 @@ pub(crate) fn refuse_linked_copy(settings: &Settings, files: &AppFiles) -> Resul
 /// time, without the later writes and votes.
 fn refuse_usable_old_log(settings: &Settings, files: &AppFiles) -> Result<(), Error> {
     let fs = settings.fs.as_ref();
-    let Some(old_log) = &files.old_log else { return Ok(()) };
+    let unrecorded = files.log_of_old_build(fs).filter(|path| !is_declared(settings, path));
+    let Some(old_log) = files.old_log.as_ref().or(unrecorded.as_ref()) else {
+        return Ok(());
+    };
     // A conversion into another directory may be a trial, which is meant to fall behind.
     let is_beside = is_same_place(fs, parent_of(old_log), parent_of(&settings.path));
     if !is_beside || Placeholder::at(fs, old_log).is_some() {

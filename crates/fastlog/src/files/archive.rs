@@ -10,10 +10,11 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use crate::archive::{Archive, PurgedSegment};
 #[cfg(feature = "lz4")]
 use crate::files::copy_format::lz4;
 use crate::files::copy_format::{BLOCK_BYTES, CopyFormat, PLAIN, SUFFIXES, open};
-use crate::format::{FramePlace, LogUid, SegmentNo};
+use crate::format::{FramePlace, LogUid};
 use raftlog_model::IoError;
 use raftlog_vfs::os::OsFs;
 use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile, parent_of};
@@ -33,48 +34,6 @@ const RESTORED_DIR: &str = "archive";
 /// The names that archiving may add to a log directory.
 #[doc(hidden)]
 pub const ARCHIVE_NAMES: [&str; 2] = [PATH_FILE, RESTORED_DIR];
-
-/// Where purged segments go: an [`ArchiveDir`], or your own storage.
-pub trait Archive: Send + Sync {
-    /// Keeps a copy of a segment. As soon as this has returned, the log may remove the segment, so
-    /// the copy must be complete and safe from a power cut. After a crash or an error, the log
-    /// hands over the same segment again. This function may use the log, but must not purge it.
-    /// A log that was restored from a backup may hand over different contents under a segment
-    /// number that it has handed over before.
-    ///
-    /// # Errors
-    /// Any. The log then keeps the segment until a later purge succeeds.
-    fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), IoError>;
-
-    /// The directory in which `raftlog` finds the copies, if they are arranged as in an
-    /// [`ArchiveDir`].
-    fn directory(&self) -> Option<&Path> {
-        None
-    }
-}
-
-/// A full segment that the log no longer needs. It will not be written to again.
-#[non_exhaustive]
-pub struct PurgedSegment<'s> {
-    /// The log that the segment belongs to.
-    pub uid: LogUid,
-    /// The segment number.
-    pub number: SegmentNo,
-    /// The path of the segment file.
-    pub path: &'s Path,
-    /// The file, opened for reading.
-    pub file: &'s dyn VfsFile,
-}
-
-impl fmt::Debug for PurgedSegment<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PurgedSegment")
-            .field("uid", &self.uid)
-            .field("number", &self.number)
-            .field("path", &self.path)
-            .finish_non_exhaustive()
-    }
-}
 
 /// An archive in a directory, usually on another disk. Several logs can share it, because each has
 /// its own subdirectory. A log that was restored or copied gets a new subdirectory as soon as one

@@ -79,7 +79,7 @@ pub struct EntriesRecord<'a> {
 
 impl<'a> EntriesRecord<'a> {
     /// Iterates over the entries.
-    pub fn walk(&self) -> EntryWalk<'a> {
+    pub(crate) fn walk(&self) -> EntryWalk<'a> {
         EntryWalk::new(self.reader, self.range.first(), self.count)
     }
 }
@@ -97,7 +97,7 @@ pub struct SnapshotFields<'a> {
 
 impl SnapshotFields<'_> {
     /// Copies the fields into an owned [`SnapshotNote`].
-    pub fn to_note(self) -> SnapshotNote {
+    pub(crate) fn to_note(self) -> SnapshotNote {
         SnapshotNote {
             index: self.last.index,
             term: self.last.term,
@@ -151,7 +151,7 @@ pub(crate) struct BasePart {
 
 impl Op<'_> {
     /// The name of the record type, as in FORMAT.md.
-    pub fn name(&self) -> &'static str {
+    pub(crate) fn name(&self) -> &'static str {
         match self {
             Op::Entries(_) => "entries",
             Op::Truncation(_) => "truncation",

@@ -141,19 +141,8 @@ pub struct Payload {
 
 impl Payload {
     /// Whether there are no records.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
-    }
-
-    /// Removes all records, but keeps the allocated memory.
-    pub fn clear(&mut self) {
-        self.bytes.clear();
-        self.later_starts.clear();
-    }
-
-    /// Number of frames.
-    pub fn frames(&self) -> usize {
-        if self.bytes.is_empty() { 0 } else { self.later_starts.len() + 1 }
     }
 
     /// The frames. Before [`Payload::seal`], their headers are zeros.
@@ -162,12 +151,12 @@ impl Payload {
     }
 
     /// The frames, and the offset of each frame except the first.
-    pub fn into_parts(self) -> (Vec<u8>, Vec<usize>) {
+    pub(crate) fn into_parts(self) -> (Vec<u8>, Vec<usize>) {
         (self.bytes, self.later_starts)
     }
 
     /// An empty payload that reuses allocated memory.
-    pub fn in_memory_of(mut bytes: Vec<u8>, mut later_starts: Vec<usize>) -> Payload {
+    pub(crate) fn in_memory_of(mut bytes: Vec<u8>, mut later_starts: Vec<usize>) -> Payload {
         bytes.clear();
         later_starts.clear();
         Payload { bytes, later_starts, has_lone_frames: false }

@@ -190,7 +190,7 @@ pub struct EntryView {
 impl EntryView {
     /// Makes an entry that shares the bytes of `frame_payload`, the buffer this view was decoded
     /// from. `None` if `frame_payload` is too short.
-    pub fn to_entry(&self, frame_payload: &SharedBytes) -> Option<Entry> {
+    pub(crate) fn to_entry(&self, frame_payload: &SharedBytes) -> Option<Entry> {
         let slice = |range: &Option<Range<usize>>| match range {
             None => Some(None),
             Some(range) => frame_payload.slice(range.clone()).map(Some),
@@ -231,7 +231,7 @@ impl EntryView {
     /// # Errors
     /// The first invalid field.
     #[inline]
-    pub fn decode(
+    pub(crate) fn decode(
         frame_payload: &[u8],
         at: usize,
         index: LogIndex,
@@ -264,7 +264,7 @@ impl EntryView {
 /// The fields of an entry that are needed to find and count entries. The other fields are not kept,
 /// but they are still validated when the entry is decoded, as they are for an [`EntryView`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EntrySizes {
+pub(crate) struct EntrySizes {
     /// Index of the entry.
     pub index: LogIndex,
     /// Term of the entry.
@@ -304,7 +304,7 @@ impl<'a> EntryWalk<'a> {
     /// # Errors
     /// The first invalid field. Do not call this again after an error.
     #[inline(always)]
-    pub fn next_entry(&mut self) -> Result<Option<EntryView>, Malformed> {
+    pub(crate) fn next_entry(&mut self) -> Result<Option<EntryView>, Malformed> {
         if self.entries_left == 0 {
             return if self.reader.bytes_left() == 0 {
                 Ok(None)
@@ -322,7 +322,7 @@ impl<'a> EntryWalk<'a> {
 
     /// Like [`EntryWalk::next_entry`], but returns fewer fields.
     #[inline]
-    pub fn next_sizes(&mut self) -> Result<Option<EntrySizes>, Malformed> {
+    pub(crate) fn next_sizes(&mut self) -> Result<Option<EntrySizes>, Malformed> {
         let len = |range: &Option<Range<usize>>| range.as_ref().map_or(0, Range::len);
         Ok(self.next_entry()?.map(|view| EntrySizes {
             index: view.index,

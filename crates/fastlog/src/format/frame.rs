@@ -168,7 +168,7 @@ impl Found {
 
     /// Whether the header at the start of `bytes` may belong to a frame with a sequence in
     /// `from..=to`. Does not verify the checksum.
-    pub fn plausible(bytes: &[u8], from: Sequence, to: Sequence) -> bool {
+    pub(crate) fn plausible(bytes: &[u8], from: Sequence, to: Sequence) -> bool {
         let Some(header) = bytes.first_chunk::<FRAME_HEADER_BYTES>() else { return false };
         let sequence = u64_at(header, SEQUENCE_AT);
         header[TYPE_AT] != 0

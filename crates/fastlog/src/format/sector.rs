@@ -214,7 +214,7 @@ impl SyncSlot {
     ///
     /// # Errors
     /// What is wrong with the sector. A counter that belongs to the other slot is an invalid field.
-    pub fn decode(bytes: &[u8; SECTOR_BYTES], slot: u64) -> Result<SyncSlot, SectorError> {
+    pub(crate) fn decode(bytes: &[u8; SECTOR_BYTES], slot: u64) -> Result<SyncSlot, SectorError> {
         let sector = Sector(*bytes);
         let number = SegmentNo(sector.u64_at(32));
         sector.verify(SYNC_MAGIC, number, 0)?;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::FastLog;
 use crate::counters::SyncMeter;
 use crate::error::Error;
-use crate::extended_options::ExtendedOptions;
 use crate::options::{Options, Stepping};
 use crate::running::core::{Core, Threads};
 use crate::running::open::{Opened, Opener};
@@ -27,7 +26,7 @@ impl FastLog {
         dir: &Path,
         options: &Options,
     ) -> Result<FastLog, Error> {
-        ExtendedOptions::from(*options).create(vfs, clock, dir)
+        FastLog::start(vfs, clock, dir, options, |opener| opener.create())
     }
 
     /// Opens the log in the directory `dir`, or creates it when the directory is missing or empty.
@@ -51,7 +50,7 @@ impl FastLog {
         dir: &Path,
         options: &Options,
     ) -> Result<FastLog, Error> {
-        ExtendedOptions::from(*options).open(vfs, clock, dir)
+        FastLog::start(vfs, clock, dir, options, |opener| opener.open())
     }
 
     /// Opens the log in the directory `dir`, or creates it when the directory is missing or empty.
@@ -64,35 +63,26 @@ impl FastLog {
         dir: &Path,
         options: &Options,
     ) -> Result<FastLog, Error> {
-        ExtendedOptions::from(*options).open_or_create(vfs, clock, dir)
+        FastLog::start(vfs, clock, dir, options, |opener| opener.open_or_create())
     }
 
     fn start(
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,
         dir: &Path,
-        extended: &ExtendedOptions,
+        options: &Options,
         open: fn(Opener<'_>) -> Result<Opened, Error>,
     ) -> Result<FastLog, Error> {
-        let options = &extended.options.limited();
+        let options = &options.limited();
         // An absolute path stays valid when the process changes its working directory.
         let dir = &std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
         let meter = Some(Arc::new(SyncMeter::new(Arc::clone(&clock))));
-        let opened = open(Opener {
-            vfs,
-            clock: clock.as_ref(),
-            dir,
-            options,
-            bulk: false,
-            meter,
-            size_limit: extended.size_limit,
-            neighbours: Some(&extended.neighbours),
-        })?;
+        let opened = open(Opener { vfs, clock: clock.as_ref(), dir, options, bulk: false, meter })?;
         let settings = opened.settings;
         let mut report = opened.report.clone();
         let core = Core::new(opened, clock, options, &mut report);
         events::opened(dir, &settings, &report);
-        lock(&core.archive).clone_from(&extended.archive);
+        lock(&core.archive).clone_from(&options.archive);
         let core = Arc::new(core);
         let threads = match options.stepping {
             Stepping::Thread => Some(Threads::start(&core, options)?),
@@ -102,10 +92,10 @@ impl FastLog {
     }
 }
 
-impl ExtendedOptions {
+impl Options {
     /// Like [`FastLog::on_disk`].
     pub fn on_disk(&self, dir: impl AsRef<Path>) -> Result<FastLog, Error> {
-        self.open_or_create(Arc::new(OsFs), Arc::new(OsClock), dir.as_ref())
+        FastLog::on_disk(dir, self)
     }
 
     /// Like [`FastLog::create`].
@@ -115,7 +105,7 @@ impl ExtendedOptions {
         clock: Arc<dyn Clock>,
         dir: &Path,
     ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, self, |opener| opener.create())
+        FastLog::create(vfs, clock, dir, self)
     }
 
     /// Like [`FastLog::open`].
@@ -125,7 +115,7 @@ impl ExtendedOptions {
         clock: Arc<dyn Clock>,
         dir: &Path,
     ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, self, |opener| opener.open())
+        FastLog::open(vfs, clock, dir, self)
     }
 
     /// Like [`FastLog::open_or_create`].
@@ -135,6 +125,6 @@ impl ExtendedOptions {
         clock: Arc<dyn Clock>,
         dir: &Path,
     ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, self, |opener| opener.open_or_create())
+        FastLog::open_or_create(vfs, clock, dir, self)
     }
 }

@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use super::FastLog;
 use crate::error::{Error, Refusal};
-use crate::extended_options::ExtendedOptions;
 use crate::format::{ANCHOR_FILE, GroupNo};
 use crate::neighbours::lost_log;
 use crate::options::Options;
@@ -68,7 +67,7 @@ impl FastLog {
         redb_layout: Option<&str>,
         options: &Options,
     ) -> Result<(FastLog, GroupNo), Error> {
-        ExtendedOptions::from(*options).on_disk_replacing(dir, old, redb_layout)
+        options.on_disk_replacing(dir, old, redb_layout)
     }
 
     /// Stores the text of a layout file, unless the group already has the same text.
@@ -84,7 +83,7 @@ impl FastLog {
     }
 }
 
-impl ExtendedOptions {
+impl Options {
     /// Like [`FastLog::on_disk_replacing`].
     pub fn on_disk_replacing(
         &self,

@@ -16,9 +16,9 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use self::purge::Purges;
+use crate::archive::Archive;
 use crate::counters::Counters;
 use crate::error::Error;
-use crate::files::archive::Archive;
 use crate::files::directory::Files;
 use crate::files::syncs::Syncs;
 use crate::format::{GroupNo, LogUid, Settings};

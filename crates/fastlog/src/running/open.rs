@@ -26,7 +26,6 @@ use crate::format::{
     Anchor, ChainHead, FRAMES_OFFSET, FramePlace, LogUid, Masked, SectorError, SegmentNo, Sequence,
     Settings,
 };
-use crate::neighbours::Neighbours;
 use crate::options::Options;
 use crate::policy::Durability;
 use crate::replay::recovery::{Case, Verdict, judge};
@@ -63,9 +62,6 @@ pub(crate) struct Opener<'a> {
     /// Whether the log is for a [`BulkWriter`](crate::BulkWriter), which syncs only at the end.
     pub(crate) bulk: bool,
     pub(crate) meter: Option<Arc<SyncMeter>>,
-    pub(crate) size_limit: Option<u64>,
-    /// `None` for a copy, which is written beside its source.
-    pub(crate) neighbours: Option<&'a Neighbours>,
 }
 
 impl Opener<'_> {
@@ -111,7 +107,7 @@ impl Opener<'_> {
             Err(error) if is_missing(error.kind()) => None,
             Err(error) => return Err(IoError::new("open", self.dir, error)),
         };
-        if let Some(bytes) = self.size_limit {
+        if let Some(bytes) = self.options.size_limit {
             files.limit_size(bytes);
         }
         Ok(Arc::new(files))
@@ -131,17 +127,19 @@ impl Opener<'_> {
     }
 
     fn check_neighbours(&self) -> Result<(), Error> {
-        let Some(neighbours) = self.neighbours else { return Ok(()) };
-        neighbours.check(self.vfs.as_ref(), self.dir)
+        // A copy is written beside its source.
+        if self.bulk {
+            return Ok(());
+        }
+        self.options.neighbours.check(self.vfs.as_ref(), self.dir)
     }
 
     fn check_source(&self, tables: &Tables) -> Result<(), Error> {
-        let Some(neighbours) = self.neighbours else { return Ok(()) };
         // A group that was created after the conversion may have no note.
         let Some(group) = tables.groups.values().find(|group| !group.note.is_empty()) else {
             return Ok(());
         };
-        neighbours.check_source(self.vfs.as_ref(), self.dir, &group.note)
+        self.options.neighbours.check_source(self.vfs.as_ref(), self.dir, &group.note)
     }
 
     /// Creates a log. The directory must be missing or empty.

@@ -1,7 +1,6 @@
 //! Tests of large keys and snapshots on a small disk, and under a size limit.
 
 use super::*;
-use crate::ExtendedOptions;
 use raftlog_model::{SnapshotNote, StableValue};
 use raftlog_vfs::sim::{Dice, Seed};
 
@@ -24,7 +23,7 @@ fn settings() -> impl Iterator<Item = Setting> {
 impl Setting {
     fn open(self, fs: &SimFs) -> FastLog {
         let options = Options { segment_bytes: None, strategy: Some(self.strategy), ..options() };
-        let mut options = ExtendedOptions::from(options);
+        let mut options = options;
         if self.has_limit {
             options = options.with_size_limit(DISK_BYTES);
         }

@@ -10,7 +10,11 @@ const GROUPS: u32 = 100;
 fn modes() -> impl Iterator<Item = Options> {
     let modes = Durability::ALL.into_iter().flat_map(|level| Strategy::ALL.map(|it| (level, it)));
     let small_queue = Options { queue_entries: 8, ..options() };
-    modes.map(move |(level, it)| Options { level: Some(level), strategy: Some(it), ..small_queue })
+    modes.map(move |(level, it)| Options {
+        level: Some(level),
+        strategy: Some(it),
+        ..small_queue.clone()
+    })
 }
 
 pub(super) fn last_index(log: &FastLog, group: GroupNo) -> u64 {
@@ -67,7 +71,9 @@ fn rescue(log: &FastLog) {
 
 #[test]
 fn on_a_full_disk_a_node_can_vote_compact_and_purge_also_after_a_restart() {
-    for (options, restarts) in modes().flat_map(|options| [(options, false), (options, true)]) {
+    for (options, restarts) in
+        modes().flat_map(|options| [(options.clone(), false), (options, true)])
+    {
         let (fs, mut log) = filled(&options);
         // Another program takes what the last append has left.
         fs.leave_free(0);
@@ -191,7 +197,7 @@ fn a_quiet_group_with_a_third_of_a_segment_is_copied_on_a_full_disk() {
 }
 
 #[test]
-fn a_long_queue_does_not_block_the_way_out_when_the_disk_fills_without_warning() {
+fn a_long_queue_does_not_block_the_next_step_when_the_disk_fills_without_warning() {
     let options = Options { strategy: Some(Strategy::MemFirst), ..options() };
     let (fs, log, group) = on_small_disk(&options);
     (0..3000).for_each(|_| append(&log, group).expect("accepted"));

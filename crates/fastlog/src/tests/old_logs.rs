@@ -5,8 +5,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use super::*;
+use crate::BulkWriter;
 use crate::placeholder::{self, MAGIC};
-use crate::{BulkWriter, ExtendedOptions};
 use raftlog_vfs::Fs;
 
 const NEW: &str = "raft.redb.fastlog";
@@ -201,7 +201,6 @@ fn no_crash_strands_a_new_node_or_loses_its_placeholder() {
     let old = Path::new("/old/raft.redb");
     let start = |fs: &SimFs, options: Options| {
         let clock = Arc::new(SimClock::new());
-        let options = ExtendedOptions::from(options);
         options.open_replacing(
             Arc::new(fs.clone()),
             clock,
@@ -220,13 +219,14 @@ fn no_crash_strands_a_new_node_or_loses_its_placeholder() {
         Options { level: Some(Durability::Low), strategy: Some(Strategy::MemFirst), ..options() };
     for options in [options(), risky] {
         let fs = SimFs::new(Profile::StrictPosix);
-        let disks = purges::disks_during(&fs, || drop(start(&fs, options).expect("starts")));
+        let disks =
+            purges::disks_during(&fs, || drop(start(&fs, options.clone()).expect("starts")));
         for disk in disks {
             let mut crashed = vec![disk.clone()];
             crashed.extend(disk.images(ImageSampling::default()).distinct().map(|it| it.disk));
             for disk in crashed {
                 let fs = SimFs::on(disk);
-                let _running = start(&fs, options).expect("starts");
+                let _running = start(&fs, options.clone()).expect("starts");
                 assert_durable_placeholder(&fs);
             }
         }

@@ -23,7 +23,7 @@ pub(crate) struct Digested {
 
 /// Computes a [`Digest`] piece by piece.
 #[derive(Debug)]
-pub struct Digester {
+pub(crate) struct Digester {
     bytes: u64,
     crc32: flate2::Crc,
     sha256: Option<Sha256>,
@@ -32,12 +32,12 @@ pub struct Digester {
 
 impl Digester {
     /// Computes CRC-32 and SHA-256.
-    pub fn full() -> Digester {
+    pub(crate) fn full() -> Digester {
         Digester { sha256: Some(Sha256::new()), ..Digester::quick() }
     }
 
     /// Computes only CRC-32.
-    pub fn quick() -> Digester {
+    pub(crate) fn quick() -> Digester {
         Digester { bytes: 0, crc32: flate2::Crc::new(), sha256: None, fingerprinter: None }
     }
 
@@ -52,7 +52,7 @@ impl Digester {
     }
 
     /// Adds the next bytes.
-    pub fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         self.bytes += bytes.len() as u64;
         self.crc32.update(bytes);
         if let Some(sha256) = &mut self.sha256 {
@@ -64,7 +64,7 @@ impl Digester {
     }
 
     /// The digest of all bytes.
-    pub fn finish(self) -> Digest {
+    pub(crate) fn finish(self) -> Digest {
         self.digested().digest
     }
 
@@ -81,14 +81,14 @@ impl Digester {
 const SPARSE_BLOCK_BYTES: usize = 4096;
 
 /// A block of 4096 zeros.
-pub const BLOCK_OF_ZEROS: [u8; SPARSE_BLOCK_BYTES] = [0; SPARSE_BLOCK_BYTES];
+pub(crate) const BLOCK_OF_ZEROS: [u8; SPARSE_BLOCK_BYTES] = [0; SPARSE_BLOCK_BYTES];
 
 /// Computes the digest of a file's whole content, of its stored blocks, or both at once.
 ///
 /// A stored block is a 4096-byte block that is not all zeros. The stored-block digest hashes each
 /// such block's offset (8 bytes, little-endian), followed by its bytes.
 #[derive(Debug)]
-pub struct ContentDigester {
+pub(crate) struct ContentDigester {
     whole: Option<Digester>,
     stored: Option<Digester>,
     /// The bytes of the current block so far. Only kept for `stored`.
@@ -100,7 +100,7 @@ pub struct ContentDigester {
 impl ContentDigester {
     /// `whole` enables the whole-content digest and `stored` enables the stored-block digest.
     /// `digester` is called once for each enabled digest.
-    pub fn new(digester: fn() -> Digester, whole: bool, stored: bool) -> ContentDigester {
+    pub(crate) fn new(digester: fn() -> Digester, whole: bool, stored: bool) -> ContentDigester {
         ContentDigester {
             whole: whole.then(digester),
             stored: stored.then(digester),
@@ -110,7 +110,7 @@ impl ContentDigester {
     }
 
     /// Adds the next bytes.
-    pub fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
         if let Some(whole) = &mut self.whole {
             whole.update(bytes);
         }
@@ -128,7 +128,7 @@ impl ContentDigester {
     }
 
     /// Adds a hole. The whole-content digest still has to hash every zero in the hole.
-    pub fn add_hole(&mut self, len_bytes: u64) {
+    pub(crate) fn add_hole(&mut self, len_bytes: u64) {
         let mut bytes_left = len_bytes;
         // The stored-block digest only needs the zeros that complete the current block.
         while bytes_left > 0 && (self.whole.is_some() || !self.block.is_empty()) {
@@ -151,13 +151,13 @@ impl ContentDigester {
     }
 
     /// Stops computing the whole-content digest.
-    pub fn drop_whole(&mut self) {
+    pub(crate) fn drop_whole(&mut self) {
         self.whole = None;
     }
 
     /// Returns the whole-content digest and the stored-block digest. Each is `None` if it was not
     /// enabled. The first is also `None` after [`ContentDigester::drop_whole`].
-    pub fn finish(mut self) -> (Option<Digest>, Option<Digest>) {
+    pub(crate) fn finish(mut self) -> (Option<Digest>, Option<Digest>) {
         self.end_block();
         (self.whole.map(Digester::finish), self.stored.map(Digester::finish))
     }

@@ -6,7 +6,7 @@ use tar::{EntryType, Header};
 use crate::archive::{Error, NameFault};
 
 /// The largest modification time that a ustar header can hold. Later times are clamped to it.
-pub const MTIME_S_MAX: u64 = 0o77_777_777_777;
+pub(crate) const MTIME_S_MAX: u64 = 0o77_777_777_777;
 
 /// Headers and contents of a tar stream are padded to blocks of this size.
 pub(super) const TAR_BLOCK_BYTES: usize = 512;
@@ -51,7 +51,7 @@ pub struct Member {
 ///
 /// # Errors
 /// What is wrong with the name.
-pub fn check_name(name: &str) -> Result<(), NameFault> {
+pub(crate) fn check_name(name: &str) -> Result<(), NameFault> {
     if name.is_empty() {
         return Err(NameFault::Empty);
     }
@@ -270,7 +270,7 @@ pub(super) fn sparse_headers(member: &Member, extents: &[Extent]) -> Result<Vec<
 
 /// Whether a file with this name can be stored as a sparse file, without its holes. A sparse header
 /// has no `prefix` field, so it cannot hold a long name.
-pub fn fits_sparse_header(name: &str) -> bool {
+pub(crate) fn fits_sparse_header(name: &str) -> bool {
     name.len() < NAME_BYTES_MAX
 }
 

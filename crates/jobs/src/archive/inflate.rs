@@ -17,7 +17,7 @@ use std::thread;
 use crate::archive::decoder::Decoder;
 use crate::archive::{BLOCK_BYTES, Error, Sha, Sha256};
 use crate::model::bytes::{first_nonzero, set_len};
-use crate::model::{Code, Fault, FaultKind, IoError, Place, Severity};
+use crate::model::{Code, FaultKind, Finding, IoError, Place, Severity};
 use crate::store::detect::Packing;
 
 const SOURCE_BUFFER_BYTES: usize = 256 << 10;
@@ -426,7 +426,7 @@ impl Worker {
             expected: "data with the right checksum".to_owned(),
             found,
         };
-        Fault::new(Code::DAMAGE, kind)
+        Finding::new(Code::DAMAGE, kind)
             .at(place(&self.path, Span { offset_bytes: start, len_bytes }))
             .into()
     }
@@ -452,11 +452,11 @@ pub(super) fn place(path: &Path, span: Span) -> Place {
 
 /// The fault for an archive that is truncated inside or after the gzip member at `last`, but is
 /// otherwise intact. The usual cause is an interrupted download or a full disk.
-pub(super) fn truncation_fault(path: &Path, last: Span) -> Fault {
+pub(super) fn truncation_fault(path: &Path, last: Span) -> Finding {
     let end = last.offset_bytes + last.len_bytes;
     let kind = FaultKind::Rule {
         expected: "a complete archive".to_owned(),
         found: format!("the archive is truncated at byte {end}"),
     };
-    Fault::new(Code::TORN_WRITE, kind).as_severity(Severity::Error).at(place(path, last))
+    Finding::new(Code::TORN_WRITE, kind).as_severity(Severity::Error).at(place(path, last))
 }

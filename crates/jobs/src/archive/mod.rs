@@ -38,35 +38,35 @@ mod stream;
 mod unpack;
 mod zipped;
 
-use crate::model::{Fault, IoError};
+use crate::model::{Finding, IoError};
 
 pub(crate) use compress::Method;
-pub(crate) use digest::Digested;
-pub use digest::{BLOCK_OF_ZEROS, ContentDigester, Digest, Digester};
+pub use digest::Digest;
+pub(crate) use digest::{ContentDigester, Digested, Digester};
 pub(crate) use fingerprint::{Fingerprint, Fingerprinter, FingerprintingWriter};
-pub use header::{Extent, MTIME_S_MAX, Member, MemberKind, check_name, fits_sparse_header};
+pub use header::{Extent, Member, MemberKind};
+pub(crate) use header::{MTIME_S_MAX, check_name, fits_sparse_header};
 pub(crate) use inflate::{Hashing, decompressing};
 pub use pack::Packer;
 pub(crate) use pack::uncompressed_member;
 pub use sha256::Sha;
 pub(crate) use sha256::Sha256;
-pub use stream::{FileReader, FileSink, HashingWriter};
+pub use stream::FileReader;
+pub(crate) use stream::{FileSink, HashingWriter};
 pub(crate) use unpack::Framing;
-pub use unpack::{Content, End, Piece, Unpacker, member_place};
+pub use unpack::{Content, End, Piece};
+pub(crate) use unpack::{Unpacker, member_place};
 pub(crate) use zipped::{ReadBytes, Zip, ZipRefusal};
 
-#[doc(hidden)]
-pub use crate::compat::archive::*;
-
 /// Uncompressed size of one gzip member. Archives are read and written in blocks of this size.
-pub const BLOCK_BYTES: usize = 1 << 20;
+pub(crate) const BLOCK_BYTES: usize = 1 << 20;
 
 /// Why an archive could not be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The archive is damaged.
     #[error("{0}")]
-    Fault(Box<Fault>),
+    Fault(Box<Finding>),
     /// No member could be read, so this is not an archive.
     #[error("this is not a tar archive")]
     NoArchive {
@@ -98,8 +98,8 @@ pub enum Error {
     },
 }
 
-impl From<Fault> for Error {
-    fn from(fault: Fault) -> Self {
+impl From<Finding> for Error {
+    fn from(fault: Finding) -> Self {
         Error::Fault(Box::new(fault))
     }
 }

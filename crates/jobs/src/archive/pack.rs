@@ -76,7 +76,11 @@ impl<W: Write> Packer<W> {
     /// As [`Packer::begin`]; the name must also pass [`fits_sparse_header`].
     ///
     /// [`fits_sparse_header`]: crate::archive::fits_sparse_header
-    pub fn begin_sparse(&mut self, member: &Member, extents: &[Extent]) -> Result<(), Error> {
+    pub(crate) fn begin_sparse(
+        &mut self,
+        member: &Member,
+        extents: &[Extent],
+    ) -> Result<(), Error> {
         self.end_member()?;
         let stored = extents.iter().map(|extent| extent.len_bytes).sum();
         self.begin_with(member, stored, &sparse_headers(member, extents)?)

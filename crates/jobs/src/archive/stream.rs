@@ -27,7 +27,7 @@ impl Read for FileReader {
 }
 
 /// A writer that counts and hashes (SHA-256) the bytes that pass through it.
-pub struct HashingWriter<W> {
+pub(crate) struct HashingWriter<W> {
     sink: W,
     bytes: u64,
     sha256: Sha256,
@@ -35,12 +35,12 @@ pub struct HashingWriter<W> {
 
 impl<W> HashingWriter<W> {
     /// Writes to `sink`.
-    pub fn new(sink: W) -> HashingWriter<W> {
+    pub(crate) fn new(sink: W) -> HashingWriter<W> {
         HashingWriter { sink, bytes: 0, sha256: Sha256::new() }
     }
 
     /// Returns the inner writer, the number of bytes written, and their SHA-256.
-    pub fn finish(self) -> (W, u64, Sha) {
+    pub(crate) fn finish(self) -> (W, u64, Sha) {
         (self.sink, self.bytes, self.sha256.finish())
     }
 }
@@ -61,17 +61,12 @@ impl<W: Write> Write for HashingWriter<W> {
 }
 
 /// Writes a VFS file sequentially.
-pub struct FileSink<'f> {
+pub(crate) struct FileSink<'f> {
     file: &'f dyn VfsFile,
     offset: u64,
 }
 
 impl<'f> FileSink<'f> {
-    /// Writes `file` from its beginning.
-    pub fn new(file: &'f dyn VfsFile) -> FileSink<'f> {
-        FileSink::at(file, 0)
-    }
-
     /// Writes `file` from `offset` on.
     pub(crate) fn at(file: &'f dyn VfsFile, offset: u64) -> FileSink<'f> {
         FileSink { file, offset }

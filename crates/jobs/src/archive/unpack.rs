@@ -14,7 +14,7 @@ use crate::archive::header::{
 use crate::archive::inflate::{Hashing, Inflater, ReaderState, place, truncation_fault};
 use crate::archive::{Error, Member};
 use crate::model::bytes::first_nonzero;
-use crate::model::{Code, Fault, FaultKind, IoError, Place};
+use crate::model::{Code, FaultKind, Finding, IoError, Place};
 use crate::store::detect::Packing;
 
 pub use crate::archive::inflate::End;
@@ -33,7 +33,7 @@ const PADDING_BYTES_MAX: u64 = 16 << 20;
 
 /// Reads a `.tar.gz` or `.tar` archive, member by member and in constant memory. The archive may
 /// have been written by any program.
-pub struct Unpacker {
+pub(crate) struct Unpacker {
     inflater: Inflater,
     position: Position,
 }
@@ -112,7 +112,7 @@ impl Unpacker {
     ///
     /// # Errors
     /// When no thread can be started.
-    pub fn new(source: Box<dyn Read + Send>, path: &Path) -> Result<Unpacker, Error> {
+    pub(crate) fn new(source: Box<dyn Read + Send>, path: &Path) -> Result<Unpacker, Error> {
         Unpacker::hashing(source, path, Hashing::Archive)
     }
 
@@ -134,7 +134,7 @@ impl Unpacker {
     /// # Errors
     /// Any error from `visit`, [`Error::NoArchive`] or [`Error::Io`]. [`Error::Fault`] if the
     /// archive is damaged, is truncated (R114 with severity error) or has trailing data.
-    pub fn read<E: From<Error>>(
+    pub(crate) fn read<E: From<Error>>(
         self,
         visit: &mut dyn FnMut(&Member, &mut Content<'_>) -> Result<(), E>,
     ) -> Result<End, E> {
@@ -427,7 +427,7 @@ impl Content<'_> {
     ///
     /// # Errors
     /// A fault if the archive is damaged or truncated, [`Error::Io`].
-    pub fn next(&mut self, buf: &mut [u8]) -> Result<Piece, Error> {
+    pub(crate) fn next(&mut self, buf: &mut [u8]) -> Result<Piece, Error> {
         let Some(extent) = self.extents.front_mut().filter(|extent| extent.len_bytes > 0) else {
             self.extents.clear();
             let hole = self.size_bytes - self.offset;
@@ -458,7 +458,7 @@ impl Content<'_> {
     ///
     /// # Errors
     /// As [`Content::next`].
-    pub fn read(&mut self, buf: &mut [u8]) -> Result<usize, Error> {
+    pub(crate) fn read(&mut self, buf: &mut [u8]) -> Result<usize, Error> {
         if self.zeros == 0 {
             match self.next(buf)? {
                 Piece::Bytes(count) => return Ok(count),
@@ -476,7 +476,7 @@ impl Content<'_> {
     ///
     /// # Errors
     /// As [`Content::next`].
-    pub fn read_all(&mut self) -> Result<Vec<u8>, Error> {
+    pub(crate) fn read_all(&mut self) -> Result<Vec<u8>, Error> {
         let mut all = Vec::new();
         let mut buffer = vec![0; SMALL_BUFFER_BYTES];
         loop {
@@ -498,7 +498,7 @@ impl Content<'_> {
 }
 
 /// The location of a member for use in findings: `ARCHIVE/NAME`.
-pub fn member_place(archive: &Path, name: &str, size_bytes: u64) -> Place {
+pub(crate) fn member_place(archive: &Path, name: &str, size_bytes: u64) -> Place {
     let mut file = archive.as_os_str().to_owned();
     file.push("/");
     file.push(name);
@@ -536,6 +536,6 @@ impl Position {
     }
 
     fn fault(&self, kind: FaultKind) -> Error {
-        Fault::new(Code::DAMAGE, kind).at(place(&self.path, self.state.get().span)).into()
+        Finding::new(Code::DAMAGE, kind).at(place(&self.path, self.state.get().span)).into()
     }
 }

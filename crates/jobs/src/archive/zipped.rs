@@ -15,7 +15,7 @@ use zip::result::ZipError;
 use crate::archive::inflate::{Span, place, truncation_fault};
 use crate::archive::{Error, member_place};
 use crate::model::bytes::{u16_at, u64_at};
-use crate::model::{Code, Fault, FaultKind, IoError, Place};
+use crate::model::{Code, FaultKind, Finding, IoError, Place};
 use crate::vfs::VfsFile;
 
 /// The records that end an archive, and where each has the number of files (APPNOTE 4.3.14, 4.3.16).
@@ -144,7 +144,7 @@ impl<'z> Zip<'z> {
             expected: "files with the sizes and checksums that the archive lists".to_owned(),
             found: format!("damaged: {why}"),
         };
-        Fault::new(Code::DAMAGE, kind).at(place).into()
+        Finding::new(Code::DAMAGE, kind).at(place).into()
     }
 }
 

@@ -9,7 +9,7 @@ use crate::change::{self, Change, Changed, Goal, Installation, Lease, Node, Orig
 use crate::event::Observer;
 use crate::model::change::{Action, Losses};
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Rule, Severity};
+use crate::model::{Code, Severity};
 use crate::repair::{self, Repaired};
 use crate::rewind::{self, Rewound};
 use crate::store::target::Target;
@@ -377,7 +377,7 @@ impl Assessor<'_> {
         let installation = rewound.install_in(node, result).map_err(|_| Error::OtherVoters)?;
         // A rewind that neither has lost state nor avoids an entry would only copy the zeros.
         let has_zeros = |it: &crate::model::Finding| {
-            it.code == Rule::DAMAGED_DATABASE && it.severity > Severity::Info
+            it.code == Code::DAMAGED_DATABASE && it.severity > Severity::Info
         };
         if is_plain_copy && rewound.findings.iter().any(has_zeros) {
             return Err(Error::NoIntactCopy);

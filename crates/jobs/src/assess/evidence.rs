@@ -6,7 +6,7 @@ use crate::assess::candidates::Assessor;
 use crate::assess::rebuild::BaseKind;
 use crate::assess::{Fix, Kind, Voters, procedures};
 use crate::model::remedy::Advice;
-use crate::model::{Finding, LogIndex, Rule, Severity};
+use crate::model::{Code, Finding, LogIndex, Severity};
 use crate::repair::{BaseUse, UnusedKind};
 use crate::store::journal::{Recorded, Status};
 use crate::verify::{Answer, Report};
@@ -24,7 +24,7 @@ impl Assessor<'_> {
         {
             if fix.uses_bases && report.findings.is_sound() {
                 let found = "the bases show that entries of this log are damaged or missing";
-                add_warning(report, Rule::CONFLICTING_ENTRIES, found.to_owned());
+                add_warning(report, Code::CONFLICTING_ENTRIES, found.to_owned());
             }
             return;
         }
@@ -33,7 +33,7 @@ impl Assessor<'_> {
                 base.unused.as_ref().filter(|unused| unused.kind == UnusedKind::OtherHistory)
             {
                 let found = format!("{} contradicts the node: {}", base.path, unused.reason);
-                add_warning(report, Rule::CONFLICTING_ENTRIES, found);
+                add_warning(report, Code::CONFLICTING_ENTRIES, found);
                 if let Some(start) = options.first_mut() {
                     start.warnings = vec![procedures::CONTRADICTED.to_owned()];
                 }
@@ -80,13 +80,13 @@ impl Assessor<'_> {
             );
             report
                 .findings
-                .extend([Finding::note(Rule::LOST_COMMIT, found).as_severity(Severity::Info)]);
+                .extend([Finding::note(Code::LOST_COMMIT, found).as_severity(Severity::Info)]);
             return None;
         }
         if voters != Voters::Sole || !is_related {
             let found =
                 format!("{found}: if that is a copy of this node, the node has lost writes");
-            add_warning(report, Rule::LOST_COMMIT, found);
+            add_warning(report, Code::LOST_COMMIT, found);
             let remedy = procedures::if_older_copy(path);
             return Some(Fix::by_hand(&Advice::usual(remedy, self.path.into())));
         }
@@ -94,7 +94,7 @@ impl Assessor<'_> {
         if let Some(start) = &mut report.start {
             start.answer = Answer::No;
         }
-        report.findings.extend([Finding::note(Rule::LOST_COMMIT, found)]);
+        report.findings.extend([Finding::note(Code::LOST_COMMIT, found)]);
         let kind = if later.is_backup { BaseKind::Backup } else { BaseKind::Files };
         Some(self.restoring(Path::new(path), later.entries.last(), kind, is_related))
     }
@@ -115,6 +115,6 @@ impl Assessor<'_> {
     }
 }
 
-fn add_warning(report: &mut Report, rule: Rule, found: String) {
+fn add_warning(report: &mut Report, rule: Code, found: String) {
     report.findings.extend([Finding::note(rule, found).as_severity(Severity::Warning)]);
 }

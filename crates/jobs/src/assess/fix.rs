@@ -10,7 +10,7 @@ use crate::assess::Rebuild;
 use crate::change::{Change, Log};
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Remedy};
-use crate::model::{LogIndex, Order, Term, TimeForm};
+use crate::model::{LogIndex, Term, TimeForm};
 use crate::store::Format;
 use crate::store::servers::Voters;
 
@@ -232,5 +232,5 @@ impl Fix {
 
 /// Sorts options that are all safe for the cluster: the least loss first, and then the fewest steps.
 pub(super) fn rank(options: &mut [Fix]) {
-    options.order_by_key(|it| (it.is_waiting(), it.loss.weight(), !it.is_cure, it.kind));
+    options.sort_by_key(|it| (it.is_waiting(), it.loss.weight(), !it.is_cure, it.kind));
 }

@@ -236,7 +236,7 @@ impl Request {
             return Err(StoreError::Refused {
                 path: path.to_owned(),
                 what: "its files show other voters, so it is not the sole voter".to_owned(),
-                way_out: procedures::NOT_SOLE_VOTER.to_owned(),
+                next_step: procedures::NOT_SOLE_VOTER.to_owned(),
             });
         }
         Ok(())
@@ -318,7 +318,7 @@ impl Assessment {
                 .report
                 .findings
                 .iter()
-                .any(|finding| finding.code == crate::model::Rule::TORN_WRITE);
+                .any(|finding| finding.code == crate::model::Code::TORN_WRITE);
         let is_lossless =
             |fix: &Fix| fix.is_cure && fix.changes_node() && fix.loss.consent == Losses::NONE;
         is_end_known && self.recommended().is_some_and(is_lossless)

@@ -9,7 +9,7 @@ use crate::change::{Change, Goal, Installation};
 use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy, RepairEffect};
-use crate::model::{IoError, Rule};
+use crate::model::{Code, IoError};
 use crate::rehearsal::REHEARSED;
 use crate::repair::{self, BaseUse, Repaired, Wholeness};
 use crate::store::servers::questions::Need as Lack;
@@ -239,7 +239,7 @@ impl Assessor<'_> {
             procedures::unless_grown(loss.consent)
         };
         let drops_torn_write = trial.description.format == Format::FastLog
-            && repaired.findings.with_code(Rule::TORN_WRITE) > 0
+            && repaired.findings.with_code(Code::TORN_WRITE) > 0
             && !repair.open_end;
         if drops_torn_write && trial.needs_bases() && voters != Voters::Sole {
             conditions.push(procedures::TORN_END.to_owned());
@@ -279,7 +279,7 @@ fn obstacle_beside<'r>(
     }
     let findings = if report.node.is_some() { &report.findings } else { &repaired.findings };
     let beside =
-        findings.iter().filter(|it| repaired.repair.beside.iter().any(|of| it.is_shown_by(of)));
+        findings.iter().filter(|it| repaired.repair.beside.iter().any(|of| it.has_facts_of(of)));
     let replaces_node = |it: &&Advice| {
         matches!(it.remedy.loses(), Loss::OwnCopy | Loss::LaterWrites | Loss::OwnCopyOrLaterWrites)
             && !matches!(it.remedy, Remedy::Start(_))

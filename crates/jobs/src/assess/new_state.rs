@@ -3,7 +3,7 @@
 
 use crate::assess::candidates::Assessor;
 use crate::assess::{Cost, Fix, Means};
-use crate::model::{Finding, Rule};
+use crate::model::{Code, Finding};
 use crate::rewind::{self, Purpose};
 use crate::store::StoreError;
 use crate::verify::Report;
@@ -13,8 +13,8 @@ pub(super) fn is_lost_state(report: &Report, finding: &Finding) -> bool {
     let paths = report.description().zip(finding.file());
     let is_in_log = paths.is_some_and(|(found, file)| file.starts_with(&found.store));
     match finding.code {
-        Rule::BROKEN_SNAPSHOT | Rule::GAP_AFTER_SNAPSHOT => finding.is_error(),
-        Rule::DAMAGED_DATABASE | Rule::STATE_MISMATCH => finding.is_error() && !is_in_log,
+        Code::BROKEN_SNAPSHOT | Code::GAP_AFTER_SNAPSHOT => finding.is_error(),
+        Code::DAMAGED_DATABASE | Code::STATE_MISMATCH => finding.is_error() && !is_in_log,
         _ => false,
     }
 }

@@ -7,7 +7,7 @@ use crate::assess::{Cost, Fix, Means, procedures};
 use crate::change::{Change, Lineage, Log, Node, replace_with_placeholder};
 use crate::model::change::Action;
 use crate::model::remedy::Precaution;
-use crate::model::{Finding, Place, Rule, Severity};
+use crate::model::{Code, Finding, Place, Severity};
 use crate::node::logs::{NodeLogs, ReadLog};
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::open::app_files::{has_own_writes, is_ahead, is_source_of};
@@ -170,7 +170,7 @@ fn finding_for(Ignored { converted, second, .. }: &Ignored) -> Finding {
          configuration does not support that log",
         converted.display()
     );
-    Finding::note(Rule::HARMFUL_START, found)
+    Finding::note(Code::HARMFUL_START, found)
         .as_severity(Severity::Error)
         .at(Place { file: second.as_path().into(), offset_bytes: 0, len_bytes: 0 })
         .with_precaution(Precaution::Refrain("delete either log"))

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Finding, Findings, Order, Rule, Severity};
+use crate::model::{Code, Finding, Findings, Severity};
 use crate::verify::{Answer, Report};
 
 /// The verdict on a node, from best to worst.
@@ -35,10 +35,10 @@ impl Status {
         let is_refusal = |it: &Finding| {
             matches!(
                 it.code,
-                Rule::REFUSED_DATA
-                    | Rule::DOUBTFUL_MEMBERS
-                    | Rule::REMOVED_NODE
-                    | Rule::HARMFUL_START
+                Code::REFUSED_DATA
+                    | Code::DOUBTFUL_MEMBERS
+                    | Code::REMOVED_NODE
+                    | Code::HARMFUL_START
             )
         };
         let are_all_refusals = findings.iter().filter(|it| it.is_error()).all(is_refusal);
@@ -87,21 +87,19 @@ pub(super) fn cause(report: &Report) -> Option<&Finding> {
 pub fn is_consequence(finding: &Finding) -> bool {
     matches!(
         finding.code,
-        Rule::HOLE
-            | Rule::FALLING_TERM
-            | Rule::COMMIT_BEYOND_LOG
-            | Rule::LOW_TERM
-            | Rule::GAP_AFTER_SNAPSHOT
-            | Rule::MISSING_TERM
-            | Rule::STATE_MISMATCH
+        Code::HOLE
+            | Code::FALLING_TERM
+            | Code::COMMIT_BEYOND_LOG
+            | Code::LOW_TERM
+            | Code::GAP_AFTER_SNAPSHOT
+            | Code::MISSING_TERM
+            | Code::STATE_MISMATCH
     )
 }
 
 /// The most severe findings first, and among them the likely causes before their consequences.
 pub fn by_relevance(findings: &Findings) -> Vec<&Finding> {
     let mut all = findings.by_place();
-    all.order_by_key(|it| {
-        (Reverse(it.severity), is_consequence(it), it.code == Rule::REFUSED_DATA)
-    });
+    all.sort_by_key(|it| (Reverse(it.severity), is_consequence(it), it.code == Code::REFUSED_DATA));
     all
 }

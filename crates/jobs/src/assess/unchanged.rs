@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::assess::candidates::{CONTINUE, every_advice, is_copy, is_repair, plan_of, serious};
 use crate::assess::{Cost, Fix, Means, Trial, procedures};
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
-use crate::model::{Finding, IndexRange, Rule, Severity};
+use crate::model::{Code, Finding, IndexRange, Severity};
 use crate::repair::Repaired;
 use crate::store::Format;
 use crate::store::servers::Voters;
@@ -45,7 +45,7 @@ pub(super) fn option(
     // A crash interrupts only a write that was never acknowledged, but damage can destroy any vote. Only
     // in redb does an ordinary crash leave a broken commit.
     let is_redb = report.description().is_some_and(|it| it.format == Format::Redb);
-    let has_lost_commit = !is_redb && serious(report).any(|it| it.code == Rule::OLDER_COMMIT);
+    let has_lost_commit = !is_redb && serious(report).any(|it| it.code == Code::OLDER_COMMIT);
     let is_damaged = has_lost_commit || report.findings.errors() > 0;
     if is_damaged && voters != Voters::Sole && repaired.is_some_and(|it| it.losses().vote) {
         return None;
@@ -65,7 +65,7 @@ pub(super) fn option(
 }
 
 fn is_torn(finding: &Finding) -> bool {
-    matches!(finding.code, Rule::TORN_WRITE | Rule::OLDER_COMMIT)
+    matches!(finding.code, Code::TORN_WRITE | Code::OLDER_COMMIT)
 }
 
 /// Whether nothing was found that the log's own recovery does not deal with.
@@ -74,8 +74,8 @@ fn opens_log(report: &Report) -> bool {
     let needs_new_log = |advice: &Advice| is_repair(advice) || is_copy(advice);
     let is_harmless = |it: &Finding| match it.code {
         // A database rolls a commit back in any program.
-        Rule::OLDER_COMMIT | Rule::STRAY_FILES | Rule::TRAILING_BYTES => true,
-        Rule::TORN_WRITE => {
+        Code::OLDER_COMMIT | Code::STRAY_FILES | Code::TRAILING_BYTES => true,
+        Code::TORN_WRITE => {
             starts == Some(Answer::Yes) || !it.advice.as_ref().is_some_and(needs_new_log)
         }
         _ => false,
@@ -92,7 +92,7 @@ fn opens_log(report: &Report) -> bool {
 pub(super) fn despite_zeroed_sector(report: &Report, path: &Path) -> Option<Fix> {
     let snapshot = report.node.as_ref()?.logs.first()?.state.snapshot_id().map(|it| it.index);
     let is_zeroed =
-        |it: &&Finding| (it.code, it.severity) == (Rule::DAMAGED_DATABASE, Severity::Info);
+        |it: &&Finding| (it.code, it.severity) == (Code::DAMAGED_DATABASE, Severity::Info);
     let indexes = report.findings.iter().filter(is_zeroed).filter_map(|it| it.index);
     let index = indexes.filter(|index| Some(*index) > snapshot).max()?;
     let remedy = Procedure::sentences(CONTINUE, Loss::UnprovenEntries, procedures::ZEROED_SECTOR)

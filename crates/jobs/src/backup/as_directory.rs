@@ -12,7 +12,7 @@ use crate::backup::check::file_input;
 use crate::backup::progress::Progress;
 use crate::backup::read::{Halt, archive_error};
 use crate::backup::{Error, Foreign, io_error};
-use crate::event::{Observer, Phase, Unobserved};
+use crate::event::{Observer, Phase};
 use crate::model::bytes::first_nonzero;
 use crate::store::StoreError;
 use crate::vfs::overlay::Overlay;
@@ -37,16 +37,8 @@ const PATH_BYTES_MAX: usize = 8 * (COMPONENT_BYTES_MAX + 1);
 ///
 /// # Errors
 /// [`Error::Foreign`] if the files exceed [`UNPACKED_BYTES_MAX`], [`Error::Store`] if there are too
-/// many files, [`Error::Io`], [`Error::Damaged`].
-pub fn unpacked(fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
-    unpacked_observed(fs, path, &mut Unobserved)
-}
-
-/// Like [`unpacked`], but reports progress to `observer`.
-///
-/// # Errors
-/// As [`unpacked`], and [`Error::Cancelled`].
-pub fn unpacked_observed(
+/// many files, [`Error::Io`], [`Error::Damaged`], [`Error::Cancelled`].
+pub fn unpacked(
     fs: &Arc<dyn Fs>,
     path: &Path,
     observer: &mut dyn Observer,
@@ -160,8 +152,8 @@ impl Tree<'_, '_> {
     }
 
     fn too_many_names(&self, what: String) -> Error {
-        let way_out = "unpack it before you verify it".to_owned();
-        Error::Store(StoreError::Unsupported { path: self.root.to_owned(), what, way_out })
+        let next_step = "unpack it before you verify it".to_owned();
+        Error::Store(StoreError::Unsupported { path: self.root.to_owned(), what, next_step })
     }
 
     /// Creates `dir` and the directories between the root and `dir`.

@@ -10,7 +10,7 @@ use crate::backup::progress::Progress;
 use crate::backup::read::{Halt, Input, Purpose, ReadResult, read_through};
 use crate::backup::{Checked, Error, Foreign, Innermost, Provenance, io_error};
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{Finding, Findings, IoError, Rule};
+use crate::model::{Code, Finding, Findings, IoError};
 use crate::store::detect::Packing;
 use crate::store::etcd_wal::{check_etcdctl_backup, read_etcdctl_backup};
 use crate::store::{Level, StoreError};
@@ -73,20 +73,8 @@ fn with_pages_checked(
     Ok(checked)
 }
 
-/// As [`verify`], for an archive in a stream.
-///
-/// # Errors
-/// As [`verify`].
-pub fn verify_stream(
-    source: Box<dyn Read + Send>,
-    level: Level,
-    observer: &mut dyn Observer,
-) -> Result<Checked, Error> {
-    verify_stream_with_provenance(source, level, observer).map(|(checked, _)| checked)
-}
-
-/// As [`verify_stream`], and says which node a backup is from.
-pub(crate) fn verify_stream_with_provenance(
+/// As [`verify`], for an archive in a stream. It also says which node a backup is from.
+pub(crate) fn verify_stream(
     source: Box<dyn Read + Send>,
     level: Level,
     observer: &mut dyn Observer,
@@ -96,7 +84,7 @@ pub(crate) fn verify_stream_with_provenance(
     if matches!(checked.foreign, Some(Foreign::Etcd(_))) {
         let found = "only the SHA-256 was checked.\nThe pages and values of a database can be checked \
                      in a file, but not in a stream";
-        checked.findings.push(Finding::note(Rule::UNCHECKED, found));
+        checked.findings.push(Finding::note(Code::UNCHECKED, found));
     }
     Ok((checked, provenance))
 }

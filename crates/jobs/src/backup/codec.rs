@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::archive::{MTIME_S_MAX, Member, MemberKind, Sha, check_name};
 use crate::backup::manifest::{
-    Additions, DATA_NAME, DirectoryLine, FileLine, MANIFEST_VERSION, Manifest, NAMES_MAX,
-    PLAIN_VERSION,
+    DATA_NAME, DirectoryLine, FileLine, MANIFEST_VERSION, Manifest, NAMES_MAX, PLAIN_VERSION,
 };
 use crate::model::FaultKind;
 use crate::vfs::Owner;
@@ -42,16 +41,9 @@ fn fault(what: &'static str, expected: &str, found: impl Into<String>) -> FaultK
 }
 
 /// Encodes `manifest`, and stores its checksum both in the returned bytes and in `manifest`.
-pub(super) fn encode(manifest: &mut Manifest, additions: &Additions) -> Result<Vec<u8>, FaultKind> {
-    #[derive(Serialize)]
-    struct Whole<'m> {
-        #[serde(flatten)]
-        manifest: &'m Manifest,
-        #[serde(flatten)]
-        additions: &'m Additions,
-    }
+pub(super) fn encode(manifest: &mut Manifest) -> Result<Vec<u8>, FaultKind> {
     manifest.manifest_sha256 = "0".repeat(DIGITS);
-    let mut bytes = serde_json::to_vec_pretty(&Whole { manifest, additions })
+    let mut bytes = serde_json::to_vec_pretty(manifest)
         .map_err(|error| fault("the manifest", "serialisable data", error.to_string()))?;
     bytes.push(b'\n');
     let digits = Sha::of(&[&bytes]).to_string();
@@ -77,11 +69,6 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Manifest, Refusal> {
     let manifest: Manifest = serde_json::from_slice(bytes).map_err(json_fault)?;
     check_lines(&manifest)?;
     Ok(manifest)
-}
-
-/// Parses the later fields of a manifest that [`decode`] has accepted.
-pub(super) fn decode_additions(bytes: &[u8]) -> Result<Additions, FaultKind> {
-    serde_json::from_slice(bytes).map_err(json_fault)
 }
 
 fn json_fault(error: serde_json::Error) -> FaultKind {

@@ -46,7 +46,7 @@ impl CopyRecord {
             return Err(Error::Store(StoreError::Refused {
                 path: copy.to_owned(),
                 what: format!("this is a copy of {}", record.source.display()),
-                way_out: "give that path as the source of the backup".to_owned(),
+                next_step: "give that path as the source of the backup".to_owned(),
             }));
         }
         Ok(record)
@@ -73,6 +73,6 @@ fn incomplete(copy: &Path) -> Error {
     Error::Store(StoreError::Refused {
         path: copy.to_owned(),
         what: "the files of this copy have changed since it was made".to_owned(),
-        way_out: "move it elsewhere, and make a new backup of the node".to_owned(),
+        next_step: "move it elsewhere, and make a new backup of the node".to_owned(),
     })
 }

@@ -12,7 +12,6 @@ use crate::backup::content::{Part, SPARSE_HOLE_BYTES_MIN, extents_if_sparse, rea
 use crate::backup::error::changed;
 use crate::backup::file_list::ListedFile;
 use crate::backup::{Error, io_error};
-use crate::model::Order;
 use crate::vfs::{Fs, OpenMode};
 
 /// A source below this size is read by the calling thread, because another thread would save no time.
@@ -151,7 +150,7 @@ impl<'s> FirstPass<'s> {
             digests.extend(worker.join().unwrap_or_else(|panic| resume_unwind(panic))?);
         }
         digests.extend(digest_rest(self.fs, self.files, &self.next, advance)?);
-        digests.order_by_key(|(position, _)| *position);
+        digests.sort_by_key(|(position, _)| *position);
         Ok(digests.into_iter().map(|(_, digest)| digest).collect())
     }
 }

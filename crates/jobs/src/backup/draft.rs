@@ -6,7 +6,7 @@ use crate::archive::{Fingerprint, Sha};
 use crate::backup::digests::{Advance, FirstPass, SourceFile};
 use crate::backup::error::internal_error;
 use crate::backup::file_list::ListedFile;
-use crate::backup::manifest::{Additions, DirectoryLine, FileLine, MANIFEST_BYTES_MAX, Manifest};
+use crate::backup::manifest::{DirectoryLine, FileLine, MANIFEST_BYTES_MAX, Manifest};
 use crate::backup::{Error, codec};
 use crate::vfs::Owner;
 
@@ -14,7 +14,6 @@ use crate::vfs::Owner;
 pub(super) struct Draft<'s> {
     source: &'s Path,
     pub manifest: Manifest,
-    additions: Additions,
     /// The encoded manifest.
     pub bytes: Vec<u8>,
     /// One for each file, once the draft is complete.
@@ -26,13 +25,11 @@ impl<'s> Draft<'s> {
     pub fn new(
         source: &'s Path,
         manifest: Manifest,
-        additions: Additions,
         first_pass: FirstPass<'s>,
     ) -> Result<Draft<'s>, Error> {
         let mut draft = Draft {
             source,
             manifest,
-            additions,
             bytes: Vec::new(),
             fingerprints: Vec::new(),
             first_pass: Some(first_pass),
@@ -57,8 +54,8 @@ impl<'s> Draft<'s> {
     }
 
     fn encode(&mut self) -> Result<(), Error> {
-        self.bytes = codec::encode(&mut self.manifest, &self.additions)
-            .map_err(|kind| internal_error(self.source, kind))?;
+        self.bytes =
+            codec::encode(&mut self.manifest).map_err(|kind| internal_error(self.source, kind))?;
         let value = self.bytes.len() as u64;
         if value > MANIFEST_BYTES_MAX {
             let what = "the size of the manifest in bytes";

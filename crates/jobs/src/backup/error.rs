@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::backup::Foreign;
-use crate::model::{Code, Fault, FaultKind, Findings, IoError};
+use crate::model::{Code, FaultKind, Finding, Findings, IoError};
 use crate::store::{OpenError, StoreError};
 
 /// Why a backup was not made.
@@ -20,15 +20,6 @@ pub enum Stop {
     /// The server is running, and no live copy of its files could be made.
     #[error(transparent)]
     Live(#[from] crate::live::Error),
-}
-
-impl From<Failure> for Stop {
-    fn from(failure: Failure) -> Stop {
-        match failure {
-            Failure::Backup(error) => Stop::Backup(error),
-            Failure::Live(error) => Stop::Live(error),
-        }
-    }
 }
 
 /// Why a backup, restore or archive verification failed.
@@ -120,42 +111,19 @@ pub enum Error {
     Cancelled,
 }
 
-/// Why [`backup_selected`](super::backup_selected) failed.
-#[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
-pub enum Failure {
-    /// As for any backup.
-    #[error(transparent)]
-    Backup(#[from] Error),
-    /// No live copy of a running server's files could be made.
-    #[error(transparent)]
-    Live(#[from] crate::live::Error),
-}
-
-impl Failure {
-    pub(crate) fn into_error(self, path: &Path) -> Error {
-        match self {
-            Failure::Backup(error) => error,
-            Failure::Live(error) => {
-                Error::Changed { path: path.to_owned(), what: error.to_string() }
-            }
-        }
-    }
-}
-
 /// The first finding, and how many more there are.
 fn summary(findings: &Findings) -> String {
     let more = findings.total().saturating_sub(1);
-    match findings.iter().next().map(Fault::from) {
+    match findings.iter().next().cloned().map(Finding::without_remedy) {
         Some(fault) if more > 0 => format!("{fault} (and {more} more)"),
         Some(fault) => fault.to_string(),
         None => "damaged".to_owned(),
     }
 }
 
-pub(super) fn findings_of(fault: Fault) -> Findings {
+pub(super) fn findings_of(fault: Finding) -> Findings {
     let mut findings = Findings::default();
-    findings.add(fault);
+    findings.push(fault);
     findings
 }
 
@@ -166,7 +134,10 @@ pub(super) fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Err
 
 /// The error for a fault in data that raftlog itself has produced.
 pub(super) fn internal_error(path: &Path, kind: FaultKind) -> Error {
-    Error::Mismatch { path: path.to_owned(), findings: findings_of(Fault::new(Code::DAMAGE, kind)) }
+    Error::Mismatch {
+        path: path.to_owned(),
+        findings: findings_of(Finding::new(Code::DAMAGE, kind)),
+    }
 }
 
 pub(super) fn changed(path: &Path, what: &str) -> Error {

@@ -8,7 +8,7 @@ use crate::archive::{BLOCK_BYTES, End, Sha256};
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, ReadResult};
 use crate::backup::{Error, Foreign};
-use crate::model::{Code, Fault, FaultKind, IoError, Place, Severity};
+use crate::model::{Code, FaultKind, Finding, IoError, Place, Severity};
 
 const SHA_BYTES: usize = 32;
 /// The size of a BoltDB file is a multiple of this.
@@ -69,7 +69,7 @@ pub(super) fn read_through(
             let what = "an etcd snapshot";
             let expected = data_encoding::HEXLOWER.encode(stored_hash);
             let kind = FaultKind::Checksum { what, expected, found: found.to_string() };
-            Some(Fault::new(Code::BROKEN_SNAPSHOT, kind))
+            Some(Finding::new(Code::BROKEN_SNAPSHOT, kind))
         }
     };
     let mut read = ReadResult { files: 1, bytes: size_bytes, ..ReadResult::default() };
@@ -81,17 +81,17 @@ pub(super) fn read_through(
     Ok(read)
 }
 
-fn truncation_fault(size_bytes: u64) -> Fault {
+fn truncation_fault(size_bytes: u64) -> Finding {
     let kind = FaultKind::Rule {
         expected: "all pages of the database, and its SHA-256 after them".to_owned(),
         found: format!("the snapshot is truncated at byte {size_bytes}"),
     };
-    Fault::new(Code::TORN_WRITE, kind).as_severity(Severity::Error)
+    Finding::new(Code::TORN_WRITE, kind).as_severity(Severity::Error)
 }
 
-fn missing_hash_fault() -> Fault {
+fn missing_hash_fault() -> Finding {
     let found = "the file does not end with a SHA-256, so it cannot be verified: it is a copy of a \
         member's snap/db, or a truncated snapshot.\netcd restores it only with --skip-hash-check";
     let kind = FaultKind::Note { found: found.to_owned() };
-    Fault::new(Code::REFUSED_DATA, kind)
+    Finding::new(Code::REFUSED_DATA, kind)
 }

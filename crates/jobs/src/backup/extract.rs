@@ -106,8 +106,8 @@ impl From<ZipRefusal> for Stop {
 
 /// The error for a container that has to be unpacked by hand.
 pub(super) fn refusal(path: &Path, what: String) -> Error {
-    let way_out = "unpack it, and run raftlog on the unpacked file or directory".to_owned();
-    StoreError::Unsupported { path: path.to_owned(), what, way_out }.into()
+    let next_step = "unpack it, and run raftlog on the unpacked file or directory".to_owned();
+    StoreError::Unsupported { path: path.to_owned(), what, next_step }.into()
 }
 
 /// Unpacks the container at `path` into `scratch`, and checks all of its checksums.

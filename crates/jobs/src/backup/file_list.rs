@@ -9,7 +9,7 @@ use crate::backup::codec::compare_names;
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::names::{MemberName, member_name};
 use crate::backup::{Error, io_error, own_paths};
-use crate::model::{IoError, Order};
+use crate::model::IoError;
 use crate::store::journal::resolved;
 use crate::store::node_files::{NodeFiles, Role, is_reserved};
 use crate::store::open::live::Habits;
@@ -174,7 +174,7 @@ impl FileList {
     /// Sorts directories and files by name, and fails if there are too many.
     fn sort(&mut self, root: &Path) -> Result<(), Error> {
         for list in [&mut self.directories, &mut self.files] {
-            list.order_by(|a, b| compare_names(&a.name, &b.name));
+            list.sort_by(|a, b| compare_names(&a.name, &b.name));
         }
         let names = self.directories.len() + self.files.len();
         if names <= NAMES_MAX {

@@ -8,7 +8,7 @@ use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, Manifest, Verdict};
 use crate::backup::source::open_stores;
 use crate::backup::{Error, io_error};
-use crate::model::{Finding, Rule};
+use crate::model::{Code, Finding};
 use crate::store::node_files::is_reserved;
 use crate::store::{OpenError, OpenOptions, StoreError};
 use crate::vfs::{Clock, FileKind, Fs, LockState};
@@ -149,7 +149,7 @@ pub(super) fn doubts(real: &dyn Fs, dir: &Path, list: &FileList) -> Vec<Finding>
     let mut doubts = Vec::new();
     if list.files.iter().all(|file| file.metadata.size_bytes == 0) {
         let found = format!("all files in {} are empty, so the archive has no data", dir.display());
-        doubts.push(Finding::note(Rule::STRAY_FILES, found));
+        doubts.push(Finding::note(Code::STRAY_FILES, found));
     }
     let files = Vec::from_iter(list.files.iter().map(|file| file.path.clone()));
     if let Some((file, _)) = real.writer_of_any(&files) {
@@ -158,7 +158,7 @@ pub(super) fn doubts(real: &dyn Fs, dir: &Path, list: &FileList) -> Vec<Finding>
              the archive may not be consistent with each other",
             file.display()
         );
-        doubts.push(Finding::note(Rule::STRAY_FILES, found));
+        doubts.push(Finding::note(Code::STRAY_FILES, found));
     }
     doubts
 }
@@ -184,7 +184,7 @@ impl Manifest {
         let [finding] = self.verdict.findings.as_slice() else { return };
         let Some(place) = &finding.place else { return };
         let log = Path::new(DATA_NAME).join(&place.file);
-        let is_missing_log = finding.read().code == Rule::DAMAGED_DATABASE
+        let is_missing_log = finding.read().code == Code::DAMAGED_DATABASE
             && self.verdict.not_judged.is_some()
             && self.layout.is_none()
             && log.ends_with(LOG_NAME);

@@ -7,7 +7,7 @@ use crate::archive::member_place;
 use crate::backup::manifest::{DATA_NAME, END_NAME};
 use crate::backup::read::MemberSummary;
 use crate::model::bytes::first_nonzero;
-use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Severity, Term};
+use crate::model::{Code, FaultKind, Finding, Findings, LogIndex, Severity, Term};
 use crate::store::detect::Packing;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 use crate::store::servers::{Owner, SavedForm, all, names};
@@ -184,8 +184,9 @@ impl Foreign {
         if let Some(name) = members.keys().find(|name| name.starts_with('/')) {
             let found =
                 "the archive contains absolute paths: `tar -P` would overwrite the original files";
-            let fault = Fault::new(Code::STRAY_FILES, FaultKind::Note { found: found.to_owned() });
-            findings.add(fault.at(member_place(path, name, 0)).as_severity(Severity::Info));
+            let fault =
+                Finding::new(Code::STRAY_FILES, FaultKind::Note { found: found.to_owned() });
+            findings.push(fault.at(member_place(path, name, 0)).as_severity(Severity::Info));
         }
         (Foreign::Tree { was_backup }, findings)
     }

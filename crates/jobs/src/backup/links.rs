@@ -12,7 +12,7 @@ use data_encoding::HEXLOWER;
 
 use crate::backup::manifest::{LinkLine, NAMES_MAX};
 use crate::backup::own_paths::OwnPaths;
-use crate::live::relative_target;
+use crate::live::link_target;
 use crate::model::FaultKind;
 use crate::store::target::{CHANGES_FOLDER, INSIDE};
 use crate::vfs::{Fs, Owner, parent_of};
@@ -120,7 +120,7 @@ pub(super) fn target_inside(
     spellings.into_iter().flatten().find_map(|spelling| {
         let inside = spelling.strip_prefix(&top).ok()?;
         let is_plain = inside.components().all(|step| step != Component::ParentDir);
-        Some(relative_target(dir, inside)).filter(|target| is_plain && can_be_stored(below, target))
+        Some(link_target(dir, inside)).filter(|target| is_plain && can_be_stored(below, target))
     })
 }
 

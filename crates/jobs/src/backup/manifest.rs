@@ -6,37 +6,37 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    Candidate, Finding, Findings, GroupId, HardState, LogIndex, LogState, Place, Rule, Severity,
+    Candidate, Code, Finding, Findings, GroupId, HardState, LogIndex, LogState, Place, Severity,
     StoredFinding, Term, Vote,
 };
 use crate::store::Level;
 use crate::store::redb::described::ConfirmedLayout;
 
 /// The newest manifest version that this raftlog reads. It also versions the archive layout.
-pub const MANIFEST_VERSION: u32 = 2;
+pub(crate) const MANIFEST_VERSION: u32 = 2;
 
 /// The manifest version that every raftlog reads. An archive gets this version if it stores every
 /// file in full. It needs version 2 if it omits the holes of a sparse file.
-pub const PLAIN_VERSION: u32 = 1;
+pub(crate) const PLAIN_VERSION: u32 = 1;
 
 /// Name of the first member.
-pub const MANIFEST_NAME: &str = "MANIFEST.json";
+pub(crate) const MANIFEST_NAME: &str = "MANIFEST.json";
 
 /// Name of the last member.
-pub const END_NAME: &str = "END.json";
+pub(crate) const END_NAME: &str = "END.json";
 
 /// The archive directory that holds all backed-up files, so that none can collide with the
 /// manifest.
-pub const DATA_NAME: &str = "data";
+pub(crate) const DATA_NAME: &str = "data";
 
 /// Maximum size of a manifest, for both writing and reading.
-pub const MANIFEST_BYTES_MAX: u64 = 32 << 20;
+pub(crate) const MANIFEST_BYTES_MAX: u64 = 32 << 20;
 
 /// Maximum number of files and directories that an archive holds.
-pub const NAMES_MAX: usize = 100_000;
+pub(crate) const NAMES_MAX: usize = 100_000;
 
 /// The manifest. The fields are declared in the order in which they are written.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     /// SHA-256 of the manifest, computed with zeros in place of these 64 digits. Always the first
     /// field.
@@ -68,9 +68,39 @@ pub struct Manifest {
     pub directories: Vec<DirectoryLine>,
     /// Files, sorted like `directories`.
     pub files: Vec<FileLine>,
+    /// Where the node's files are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) origin: Option<Origin>,
+    /// Whether the server may have been running.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) live: bool,
+    /// The patterns of `--exclude`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) excluded: Vec<String>,
+    /// For each member whose name ends with a substitute, its path below the source in hexadecimal.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) original_paths: BTreeMap<String, String>,
+    /// The node's id, if [`LayoutNote::node`] does not have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) member: Option<String>,
+    /// Whether `member` was only guessed from the name of a directory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) member_by_name_only: bool,
+    /// See [`Provenance::wal_dir`](crate::backup::Provenance::wal_dir).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) wal_dir: Option<String>,
+    /// The symbolic links that are stored as links, sorted like the files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) links: Vec<LinkLine>,
+    /// Only for the node of an application.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) scope: Option<crate::backup::Scope>,
+    /// The layout of the node's redb log, if it has one that is proven or confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) redb_layout: Option<ConfirmedLayout>,
 }
 
-/// Where a node's files are. The manifest has this under `origin`, after its other fields.
+/// Where a node's files are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Origin {
@@ -80,42 +110,8 @@ pub struct Origin {
     pub path: String,
 }
 
-/// The fields that were added after [`Manifest`] was released.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Additions {
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub origin: Option<Origin>,
-    /// Whether the server may have been running.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub live: bool,
-    /// The patterns of `--exclude`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub excluded: Vec<String>,
-    /// For each member whose name ends with a substitute, its path below the source in hexadecimal.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub original_paths: BTreeMap<String, String>,
-    /// The node's id, if [`LayoutNote::node`] does not have it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub member: Option<String>,
-    /// Whether `member` was only guessed from the name of a directory.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub member_by_name_only: bool,
-    /// See [`Provenance::wal_dir`](crate::backup::Provenance::wal_dir).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub wal_dir: Option<String>,
-    /// The symbolic links that are stored as links, sorted like the files.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub links: Vec<LinkLine>,
-    /// Only for the node of an application.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub scope: Option<crate::backup::Scope>,
-    /// The layout of the node's redb log, if it has one that is proven or confirmed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub redb_layout: Option<ConfirmedLayout>,
-}
-
 /// The manifest's record for a symbolic link.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LinkLine {
     /// The name of the link in the archive.
     pub path: String,
@@ -299,7 +295,7 @@ impl Verdict {
 
     /// The verdict for these findings.
     pub fn of(level: Level, findings: &Findings) -> Verdict {
-        let mut lines: Vec<(Rule, Severity, VerdictFinding)> = Vec::new();
+        let mut lines: Vec<(Code, Severity, VerdictFinding)> = Vec::new();
         for fault in findings.iter() {
             let line = || VerdictFinding::of(fault, findings.with_code(fault.code));
             match lines.iter_mut().find(|(code, ..)| *code == fault.code) {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::state::{holds_data, is_trimmed};
 use crate::model::remedy::{Loss, Procedure};
-use crate::model::{FaultKind, Finding, Place, Remedy, Rule};
+use crate::model::{Code, FaultKind, Finding, Place, Remedy};
 use crate::state_store::is_purged;
 use crate::store::journal::resolved;
 use crate::store::node_files::{VOTE, state_names};
@@ -36,7 +36,7 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
     let server = description.server();
     if is_log_alone
         && let Some(state) = server.and_then(|server| server.files.state_elsewhere)
-        && store.opening_findings().iter().any(|finding| finding.code == Rule::UNSEEN_SNAPSHOT)
+        && store.opening_findings().iter().any(|finding| finding.code == Code::UNSEEN_SNAPSHOT)
     {
         return Some(cannot_restore(state, &root));
     }
@@ -129,7 +129,7 @@ fn cannot_restore(needed: &str, file: &Path) -> Finding {
 fn lack(found: String, file: &Path) -> Finding {
     let place = Place { file: file.into(), offset_bytes: 0, len_bytes: 0 };
     let expected = "the log with its snapshots and its vote".to_owned();
-    Finding::new(Rule::GAP_AFTER_SNAPSHOT, FaultKind::Rule { expected, found })
+    Finding::new(Code::GAP_AFTER_SNAPSHOT, FaultKind::Rule { expected, found })
         .at(place)
         .with_remedy(Remedy::BackUpAll)
 }

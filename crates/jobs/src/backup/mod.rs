@@ -107,6 +107,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::change::{Grant, RecordedAttributes};
 use crate::event::Observer;
 use crate::model::Findings;
 use crate::store::{OpenOptions, OpenStore, Recognised};
@@ -114,16 +115,14 @@ use crate::vfs::Owner;
 use error::{findings_of, io_error};
 
 #[doc(hidden)]
-pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
-pub(crate) use check::verify_stream_with_provenance;
+pub use as_directory::{UNPACKED_BYTES_MAX, unpacked};
+pub(crate) use check::verify_stream;
 #[doc(hidden)]
-pub use check::{begins_as_backup, verify, verify_stream};
+pub use check::{begins_as_backup, verify};
 #[doc(hidden)]
 pub use dated_name::DatedName;
 #[doc(hidden)]
 pub use ending::is_named_as_tar;
-#[doc(hidden)]
-pub use error::Failure;
 pub use error::{Error, Stop};
 #[doc(hidden)]
 pub use files_only::{has_files, has_no_readable_log};
@@ -146,21 +145,15 @@ pub use part::Part;
 pub use plain_copy::refuse_existing_copy;
 pub use provenance::{MemberSearch, Provenance};
 pub use restore::restore;
-#[doc(hidden)]
-pub use restore::{Restoration, restore_described};
 pub use scope::Scope;
 pub(crate) use scope::is_application_data;
 pub use selection::{Exclusion, Selection};
 pub(crate) use spool::{Spooled, spool};
 #[doc(hidden)]
 pub use state::{is_needed_by_server, state_beside};
-#[doc(hidden)]
-pub use unpacked_backup::check_unpacked;
+pub(crate) use unpacked_backup::check_unpacked;
 pub(crate) use verdict::verdict_on;
 pub(crate) use wrapped::Innermost;
-
-#[doc(hidden)]
-pub use crate::compat::backup::*;
 
 /// The compression level: 0 (fastest) to 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -248,7 +241,8 @@ pub struct RestoreOptions {
 }
 
 /// Verifies an opened store for the manifest, and gives it back. `Break` if the operator stopped the job.
-pub(crate) type Examiner<'e> =
+#[doc(hidden)]
+pub type Examiner<'e> =
     dyn FnMut(OpenStore, &mut dyn Observer) -> ControlFlow<(), (OpenStore, Verdict)> + 'e;
 
 /// The result of a backup, as printed.
@@ -335,6 +329,16 @@ pub struct Restored {
     pub findings: Findings,
     /// The owner that the files should have, if this process was not allowed to set it.
     pub owner: Option<Owner>,
+    /// Which node the backup is from.
+    pub provenance: Provenance,
+    /// Number of symbolic links in the backup.
+    pub links: u64,
+    /// The owners and modes that the manifest records.
+    #[doc(hidden)]
+    pub attributes: RecordedAttributes,
+    /// What root must do so that a server that is not the recorded owner can use the restored files.
+    #[doc(hidden)]
+    pub missing_grant: Option<Grant>,
 }
 
 /// The result of verifying an archive.

@@ -9,7 +9,7 @@ use crate::backup::check::file_input;
 use crate::backup::manifest::{DATA_NAME, Manifest, Origin};
 use crate::backup::progress::Progress;
 use crate::backup::read::{becomes_hole, visit_files};
-use crate::backup::{Error, Foreign, Innermost, Provenance, io_error, unpacked_observed};
+use crate::backup::{Error, Foreign, Innermost, Provenance, io_error, unpacked};
 use crate::event::{Observer, Phase};
 use crate::store::{Level, StoreError};
 use crate::vfs::view::{Shown, View, made_up};
@@ -71,9 +71,9 @@ impl Innermost {
             return Ok(());
         }
         let what = "this backup has only files, and no log that raftlog can read".to_owned();
-        let way_out = "verify the archive to check its files, or restore it to unpack them";
-        let way_out = way_out.to_owned();
-        Err(StoreError::Unsupported { path: path.to_owned(), what, way_out }.into())
+        let next_step = "verify the archive to check its files, or restore it to unpack them";
+        let next_step = next_step.to_owned();
+        Err(StoreError::Unsupported { path: path.to_owned(), what, next_step }.into())
     }
 }
 
@@ -87,9 +87,9 @@ fn read_whole(
     // The usual error would lead to a server's command, which does not take the container.
     if let Some(snapshot) = innermost.snapshot().filter(|_| innermost.path != path) {
         let what = format!("it contains no log, only {}", snapshot.words());
-        let way_out =
+        let next_step =
             "verify the file directly, or unpack it so that its server can restore it".to_owned();
-        return Err(StoreError::Unsupported { path: path.to_owned(), what, way_out }.into());
+        return Err(StoreError::Unsupported { path: path.to_owned(), what, next_step }.into());
     }
     Ok(innermost)
 }
@@ -129,7 +129,7 @@ pub(crate) fn mount_innermost(
     let manifest = match (read.manifest, read.foreign) {
         (Some(manifest), _) if read.findings.errors() == 0 => manifest,
         (_, Some(Foreign::Tree { .. })) if read.findings.errors() == 0 => {
-            return Ok(of_directory(unpacked_observed(fs, path, observer)?, path));
+            return Ok(of_directory(unpacked(fs, path, observer)?, path));
         }
         (_, Some(foreign)) => return Err(Error::Foreign { path: path.to_owned(), foreign }),
         _ => return Err(Error::Damaged { path: path.to_owned(), findings: read.findings }),

@@ -6,7 +6,7 @@ use crate::backup::digests::SourceFile;
 use crate::backup::draft::{directory_line, file_line};
 use crate::backup::links::Link;
 use crate::backup::manifest::{
-    Additions, LayoutNote, MANIFEST_VERSION, Manifest, Origin, PLAIN_VERSION, Tool, Verdict,
+    LayoutNote, MANIFEST_VERSION, Manifest, Origin, PLAIN_VERSION, Tool, Verdict,
 };
 use crate::backup::source::LockedSource;
 use crate::backup::{Error, MemberSearch, Provenance, Selection, io_error, own_paths};
@@ -16,6 +16,7 @@ use crate::vfs::Fs;
 
 /// The manifest of `source`, without the digests of its `files`.
 pub(super) fn manifest_of(
+    selection: &Selection,
     fs: &dyn Fs,
     source: &LockedSource,
     files: &[SourceFile],
@@ -33,6 +34,10 @@ pub(super) fn manifest_of(
         .ownership
         .as_ref()
         .map(|layout| LayoutNote { product: layout.server.id().to_owned(), node: proven });
+    let mut original_paths = list.original_paths();
+    original_paths
+        .extend(special.renamed.iter().map(|(name, own)| (name.clone(), own_paths::encode(own))));
+    let origin = provenance.host.clone().zip(provenance.path.clone());
     let mut manifest = Manifest {
         manifest_sha256: String::new(),
         manifest_version: if has_holes { MANIFEST_VERSION } else { PLAIN_VERSION },
@@ -48,38 +53,24 @@ pub(super) fn manifest_of(
         not_packed: special.not_packed.clone(),
         directories: list.directories.iter().map(directory_line).collect(),
         files: files.iter().map(file_line).collect(),
-    };
-    if source.description.is_none() {
-        manifest.make_files_only();
-    }
-    Ok(manifest)
-}
-
-/// The fields that are stored after those of `manifest`.
-pub(super) fn additions_of(
-    selection: &Selection,
-    source: &LockedSource,
-    manifest: &Manifest,
-    provenance: &Provenance,
-) -> Additions {
-    let LockedSource { list, special, .. } = source;
-    let is_in_layout = manifest.layout.as_ref().is_some_and(|layout| layout.node.is_some());
-    let mut original_paths = list.original_paths();
-    original_paths
-        .extend(special.renamed.iter().map(|(name, own)| (name.clone(), own_paths::encode(own))));
-    let origin = provenance.host.clone().zip(provenance.path.clone());
-    Additions {
         origin: origin.map(|(host, path)| Origin { host, path }),
         live: selection.live.is_some(),
         excluded: selection.patterns(),
         original_paths,
-        member: if is_in_layout { None } else { provenance.member.clone() },
+        member: None,
         member_by_name_only: provenance.member_by_name_only,
         wal_dir: provenance.wal_dir.clone(),
         links: special.links.iter().map(Link::line).collect(),
         scope: provenance.scope.clone(),
         redb_layout: provenance.redb_layout.clone(),
+    };
+    if source.description.is_none() {
+        manifest.make_files_only();
     }
+    if manifest.layout.as_ref().is_none_or(|layout| layout.node.is_none()) {
+        manifest.member.clone_from(&provenance.member);
+    }
+    Ok(manifest)
 }
 
 /// Determines which node `source` is, and where it came from. `path` is as the operator has typed it.

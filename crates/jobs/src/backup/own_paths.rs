@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use data_encoding::HEXLOWER;
 
 use crate::backup::codec::{MemberOrder, check_line_name};
-use crate::backup::manifest::{Additions, MANIFEST_BYTES_MAX, Manifest};
+use crate::backup::manifest::{MANIFEST_BYTES_MAX, Manifest};
 use crate::model::FaultKind;
 
 /// A directory's path is recorded once, but repeated for all that is in it.
@@ -42,10 +42,10 @@ fn fault(member: &str) -> FaultKind {
 
 impl OwnPaths {
     /// Checks the original paths, and the paths of the links, in a manifest whose other lines are valid.
-    pub fn read(manifest: &Manifest, additions: &Additions) -> Result<OwnPaths, FaultKind> {
+    pub fn read(manifest: &Manifest) -> Result<OwnPaths, FaultKind> {
         let (mut paths, mut order, mut total) = (OwnPaths::default(), MemberOrder::default(), 0);
-        let recorded = &additions.original_paths;
-        let links: Vec<&str> = additions.links.iter().map(|line| line.path.as_str()).collect();
+        let recorded = &manifest.original_paths;
+        let links: Vec<&str> = manifest.links.iter().map(|line| line.path.as_str()).collect();
         if recorded.is_empty() && links.is_empty() {
             return Ok(paths);
         }

@@ -24,7 +24,7 @@ use crate::backup::digests::{FirstPass, SourceFile};
 use crate::backup::draft::Draft;
 use crate::backup::ending::method_named;
 use crate::backup::file_list::ListedFile;
-use crate::backup::new_manifest::{additions_of, manifest_of, provenance_of};
+use crate::backup::new_manifest::{manifest_of, provenance_of};
 use crate::backup::prepare::{Prepared, prepare};
 use crate::backup::selection::{Copying, Selection};
 use crate::backup::source::LockedSource;
@@ -106,7 +106,8 @@ impl Request {
     ///
     /// The backup starts again, at most once, if a file without Raft state changes while it is packed.
     /// A stream cannot start again.
-    pub(crate) fn run_with(
+    #[doc(hidden)]
+    pub fn run_with(
         &self,
         fs: &Arc<dyn Fs>,
         clock: &dyn Clock,
@@ -188,9 +189,16 @@ fn pack(
         let verdict = source.verdict(&shared, examiner, observer)?;
         let provenance =
             provenance_of(&request.selection, fs, &source, path, MemberSearch::AlsoInLog)?;
-        let manifest = manifest_of(fs, &source, files, verdict, &provenance, created_unix_s)?;
-        let additions = additions_of(&request.selection, &source, &manifest, &provenance);
-        let mut draft = Draft::new(path, manifest, additions, first_pass)?;
+        let manifest = manifest_of(
+            &request.selection,
+            fs,
+            &source,
+            files,
+            verdict,
+            &provenance,
+            created_unix_s,
+        )?;
+        let mut draft = Draft::new(path, manifest, first_pass)?;
         let mut writer = ArchiveWriter { fs, source: &source, files, method, observer };
         let (name, end) = match (destination, target) {
             (Destination::File(dest), Some(target)) => {

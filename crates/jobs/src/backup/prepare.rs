@@ -186,7 +186,8 @@ fn refuse_existing(fs: &dyn Fs, path: &Path) -> Result<(), Error> {
         Ok(_) => Err(Error::Store(StoreError::Refused {
             path: path.to_owned(),
             what: "it already exists".to_owned(),
-            way_out: "choose another name for the archive, or rename the existing file".to_owned(),
+            next_step: "choose another name for the archive, or rename the existing file"
+                .to_owned(),
         })),
     }
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::archive::{Hashing, Unpacker};
 use crate::backup::check::file_input;
-use crate::backup::manifest::{Additions, MANIFEST_BYTES_MAX, MANIFEST_NAME, Manifest, Origin};
+use crate::backup::manifest::{MANIFEST_BYTES_MAX, MANIFEST_NAME, Manifest, Origin};
 use crate::backup::read::Halt;
 use crate::backup::{Error, Scope, codec};
 use crate::store::redb::described::ConfirmedLayout;
@@ -54,17 +54,17 @@ pub struct Provenance {
 }
 
 impl Provenance {
-    pub(super) fn of(manifest: &Manifest, additions: &Additions) -> Provenance {
+    pub(super) fn of(manifest: &Manifest) -> Provenance {
         let in_layout = manifest.layout.as_ref().and_then(|layout| layout.node.clone());
         Provenance {
-            member: in_layout.or_else(|| additions.member.clone()),
-            member_by_name_only: additions.member_by_name_only,
-            wal_dir: additions.wal_dir.clone(),
-            scope: additions.scope.clone().or_else(|| Scope::inferred(manifest)),
-            redb_layout: additions.redb_layout.clone(),
+            member: in_layout.or_else(|| manifest.member.clone()),
+            member_by_name_only: manifest.member_by_name_only,
+            wal_dir: manifest.wal_dir.clone(),
+            scope: manifest.scope.clone().or_else(|| Scope::inferred(manifest)),
+            redb_layout: manifest.redb_layout.clone(),
             files_only: manifest.is_files_only(),
-            excluded: additions.excluded.clone(),
-            ..Provenance::at(additions.origin.clone())
+            excluded: manifest.excluded.clone(),
+            ..Provenance::at(manifest.origin.clone())
         }
     }
 
@@ -95,6 +95,6 @@ impl Provenance {
         });
         let mut manifest = codec::decode(&bytes).ok()?;
         manifest.drop_verdict_by_name();
-        Some((Provenance::of(&manifest, &codec::decode_additions(&bytes).ok()?), manifest))
+        Some((Provenance::of(&manifest), manifest))
     }
 }

@@ -28,7 +28,7 @@ use crate::backup::progress::Progress;
 use crate::backup::saved::{Snapshot, Verified, describes_members, is_snapshot_state_file};
 use crate::backup::{Error, Provenance, etcd, findings_of, special_files};
 use crate::model::bytes::{Crc64, first_nonzero};
-use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Severity};
+use crate::model::{Code, FaultKind, Finding, Findings, IoError, Severity};
 use crate::store::Level;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 
@@ -233,7 +233,7 @@ pub(super) fn visit_files(
 
 /// Why reading ended early. `Fault` means that the archive is damaged.
 pub(super) enum Halt {
-    Fault(Box<Fault>),
+    Fault(Box<Finding>),
     Archive(archive::Error),
     Error(Error),
 }
@@ -250,8 +250,8 @@ impl From<IoError> for Halt {
     }
 }
 
-impl From<Fault> for Halt {
-    fn from(fault: Fault) -> Self {
+impl From<Finding> for Halt {
+    fn from(fault: Finding) -> Self {
         Halt::Fault(Box::new(fault))
     }
 }
@@ -276,7 +276,7 @@ impl Halt {
     }
 }
 
-pub(super) fn damaged(path: &Path, fault: Fault) -> Error {
+pub(super) fn damaged(path: &Path, fault: Finding) -> Error {
     Error::Damaged { path: path.to_owned(), findings: findings_of(fault) }
 }
 
@@ -483,13 +483,12 @@ impl ArchiveReader<'_, '_> {
         let end_bytes = codec::encode_end(bytes, &manifest);
         manifest.drop_verdict_by_name();
         Ok(end_bytes.and_then(|end_bytes| {
-            let additions = codec::decode_additions(bytes)?;
-            let own_paths = OwnPaths::read(&manifest, &additions)?;
+            let own_paths = OwnPaths::read(&manifest)?;
             Ok(ValidManifest {
-                provenance: Provenance::of(&manifest, &additions),
-                links: links::read(&additions.links, &own_paths)?,
-                origin: additions.origin,
-                live: additions.live,
+                provenance: Provenance::of(&manifest),
+                links: links::read(&manifest.links, &own_paths)?,
+                origin: manifest.origin.clone(),
+                live: manifest.live,
                 manifest,
                 own_paths,
                 end_bytes,
@@ -503,7 +502,7 @@ impl ArchiveReader<'_, '_> {
         self,
         end: Option<End>,
         framing: &Framing,
-        fault: Option<Fault>,
+        fault: Option<Finding>,
     ) -> Result<ReadResult, Error> {
         let ArchiveReader {
             path,
@@ -523,7 +522,7 @@ impl ArchiveReader<'_, '_> {
         };
         match manifest.filter(is_ours) {
             None => match fault {
-                Some(fault) => result.findings.add(fault),
+                Some(fault) => result.findings.push(fault),
                 None => {
                     let (foreign, findings) = match Snapshot::of(path, &members) {
                         Some(snapshot) => {
@@ -547,7 +546,7 @@ impl ArchiveReader<'_, '_> {
                 let name = format!("{prefix}{MANIFEST_NAME}");
                 let size_bytes = members.get(&name).map_or(0, |member| member.size_bytes);
                 let place = member_place(path, &name, size_bytes);
-                result.findings.add(Fault::new(Code::DAMAGE, kind).at(place));
+                result.findings.push(Finding::new(Code::DAMAGE, kind).at(place));
             }
             Some(FoundManifest { prefix, content: Ok(valid) }) => {
                 result.prefix = prefix;
@@ -557,7 +556,7 @@ impl ArchiveReader<'_, '_> {
                     let kind = FaultKind::Bounds { what: "the number of names", value, limit };
                     result
                         .findings
-                        .add(Fault::new(Code::DAMAGE, kind).at(member_place(path, "", 0)));
+                        .push(Finding::new(Code::DAMAGE, kind).at(member_place(path, "", 0)));
                 }
                 result.compare(path, &valid, &members, fault);
                 result.findings.extend(special_files::recorded(path, &valid.manifest));
@@ -571,8 +570,12 @@ impl ArchiveReader<'_, '_> {
         Ok(result)
     }
 
-    fn fault(&self, member: &Member, kind: FaultKind) -> Fault {
-        Fault::new(Code::DAMAGE, kind).at(member_place(self.path, &member.name, member.size_bytes))
+    fn fault(&self, member: &Member, kind: FaultKind) -> Finding {
+        Finding::new(Code::DAMAGE, kind).at(member_place(
+            self.path,
+            &member.name,
+            member.size_bytes,
+        ))
     }
 }
 
@@ -672,10 +675,10 @@ impl ReadResult {
         path: &Path,
         valid: &ValidManifest,
         members: &BTreeMap<String, MemberSummary>,
-        fault: Option<Fault>,
+        fault: Option<Finding>,
     ) {
         let fault_of = |name: &str, size_bytes, kind| {
-            Fault::new(Code::DAMAGE, kind).at(member_place(path, name, size_bytes))
+            Finding::new(Code::DAMAGE, kind).at(member_place(path, name, size_bytes))
         };
         let mut is_incomplete = false;
         for line in &valid.manifest.files {
@@ -690,7 +693,7 @@ impl ReadResult {
                 }
             };
             match difference {
-                Some(kind) => self.findings.add(fault_of(&line.path, line.size_bytes, kind)),
+                Some(kind) => self.findings.push(fault_of(&line.path, line.size_bytes, kind)),
                 None if member.is_some() => {
                     self.files += 1;
                     self.bytes += line.size_bytes;
@@ -707,9 +710,9 @@ impl ReadResult {
             }
             let found = format!(
                 "all files are complete, but the end of the archive is damaged: {}",
-                fault.kind
+                fault.facts
             );
-            Fault { kind: FaultKind::Note { found }, ..fault }.as_severity(Severity::Warning)
+            Finding { facts: FaultKind::Note { found }, ..fault }.as_severity(Severity::Warning)
         }));
         self.check_unlisted_members(path, valid, members);
     }
@@ -724,12 +727,12 @@ impl ReadResult {
     ) {
         let fault_of = |name: &str, kind| {
             let size_bytes = members.get(name).map_or(0, |member| member.size_bytes);
-            Fault::new(Code::DAMAGE, kind).at(member_place(path, name, size_bytes))
+            Finding::new(Code::DAMAGE, kind).at(member_place(path, name, size_bytes))
         };
         let end_name = format!("{}{END_NAME}", self.prefix);
         for name in [&end_name, &format!("{}{MANIFEST_NAME}", self.prefix)] {
             if members.get(name).is_some_and(|member| member.is_duplicate) {
-                self.findings.add(fault_of(name, duplicate_fault(name)));
+                self.findings.push(fault_of(name, duplicate_fault(name)));
             }
         }
         let end = members.get(&end_name);
@@ -739,7 +742,7 @@ impl ReadResult {
                 expected: "the checksum of everything before it".to_owned(),
                 found: "something else".to_owned(),
             };
-            self.findings.add(fault_of(&end_name, kind));
+            self.findings.push(fault_of(&end_name, kind));
         }
         let mut listed: HashSet<&str> =
             valid.manifest.files.iter().map(|line| line.path.as_str()).collect();
@@ -759,7 +762,7 @@ impl ReadResult {
                 let expected = "a path inside the target directory".to_owned();
                 let found = format!("{name:?}, which {reason}");
                 let kind = FaultKind::Field { what: "a name in the archive", expected, found };
-                self.findings.add(fault_of(name, kind));
+                self.findings.push(fault_of(name, kind));
             }
             let inside = name.strip_prefix(&self.prefix).unwrap_or_default();
             if member.kind != MemberKind::Directory && !listed.contains(inside) {
@@ -774,8 +777,8 @@ impl ReadResult {
                      ignores them"
                 ),
             };
-            let fault = Fault::new(Code::STRAY_FILES, FaultKind::Note { found });
-            self.findings.add(fault.at(member_place(path, first, 0)).as_severity(Severity::Info));
+            let fault = Finding::new(Code::STRAY_FILES, FaultKind::Note { found });
+            self.findings.push(fault.at(member_place(path, first, 0)).as_severity(Severity::Info));
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::backup::draft::Draft;
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, Purpose, read_through};
 use crate::backup::{Error, io_error};
-use crate::model::{Code, Fault, FaultKind, Findings, Place, Rule};
+use crate::model::{Code, FaultKind, Finding, Findings, Place};
 use crate::vfs::{Fs, OpenMode};
 
 /// Maximum number of blocks that wait to be hashed.
@@ -47,7 +47,7 @@ pub(super) fn read_back(
     let read = read_through(input, Purpose::ReadBack, progress)?;
     let end = hasher.join().unwrap_or_else(|panic| resume_unwind(panic));
     // A note about an omitted special file does not mean that the archive differs.
-    let differences = read.findings.iter().filter(|finding| finding.code != Rule::STRAY_FILES);
+    let differences = read.findings.iter().filter(|finding| finding.code != Code::STRAY_FILES);
     let mut findings: Findings = differences.cloned().collect();
     if findings.total() > 0 {
         return Ok(Err(findings));
@@ -60,7 +60,7 @@ pub(super) fn read_back(
     }
     let found = "the archive on the disk differs from what raftlog wrote".to_owned();
     let place = Place { file: path.into(), offset_bytes: 0, len_bytes: archive_bytes };
-    findings.add(Fault::new(Code::DAMAGE, FaultKind::Note { found }).at(place));
+    findings.push(Finding::new(Code::DAMAGE, FaultKind::Note { found }).at(place));
     Ok(Err(findings))
 }
 

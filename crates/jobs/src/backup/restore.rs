@@ -26,12 +26,12 @@ use crate::backup::read::{
     Halt, Input, Purpose, ReadResult, becomes_hole, damaged, read_through, visit_files,
 };
 use crate::backup::{
-    Error, Provenance, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
+    Error, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
 };
 use crate::change::{Grant, RecordedAttributes, ServerAccess};
 use crate::event::{Observer, Phase};
 use crate::model::remedy::Precaution;
-use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Order, Rule, Severity};
+use crate::model::{Code, FaultKind, Finding, Findings, IoError, Severity};
 use crate::store::StoreError;
 use crate::store::target::privacy::{Guard, ROOT, allowed_mode, guards_above};
 use crate::store::target::{Sealed, Target, wal_placeholder};
@@ -50,24 +50,6 @@ const DIRECTORY_MODE_MASK: u32 = 0o3777;
 
 /// Mode of the partial target: all permissions for its owner, and none for others.
 const PRIVATE_MODE: u32 = 0o700;
-
-/// A finished restore or dry run, with what [`Restored`] does not say.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Restoration {
-    /// What [`restore`] returns.
-    pub restored: Restored,
-    /// Which node the backup is from.
-    pub provenance: Provenance,
-    /// Number of symbolic links in the backup.
-    pub links: u64,
-    /// The owners and modes that the manifest records.
-    #[doc(hidden)]
-    pub attributes: RecordedAttributes,
-    /// What root must do so that a server that is not the recorded owner can use the restored files.
-    #[doc(hidden)]
-    pub missing_grant: Option<Grant>,
-}
 
 /// Verifies the whole archive, then writes its files into the new directory `target`.
 ///
@@ -90,20 +72,6 @@ pub fn restore(
     options: RestoreOptions,
     observer: &mut dyn Observer,
 ) -> Result<Restored, Error> {
-    restore_described(fs, archive, target, options, observer).map(|done| done.restored)
-}
-
-/// As [`restore`], and describes the backup in full.
-///
-/// # Errors
-/// As [`restore`].
-pub fn restore_described(
-    fs: &Arc<dyn Fs>,
-    archive: Source,
-    target: &Path,
-    options: RestoreOptions,
-    observer: &mut dyn Observer,
-) -> Result<Restoration, Error> {
     refuse_file(fs.as_ref(), target)?;
     let checked = Target::check_to_fill(Arc::clone(fs), target, options.replace_partial)?;
     // The restore replaces the owner and the mode of an existing target.
@@ -141,12 +109,12 @@ pub fn restore_described(
     if manifest.verdict.has_only_lack() {
         let found = "the files were restored intact, but the backup is INCOMPLETE: it omits state \
             that the node needs, and `verify` cannot detect this in the restored files";
-        read.findings.push(Finding::note(Rule::REFUSED_DATA, found));
+        read.findings.push(Finding::note(Code::REFUSED_DATA, found));
     } else if manifest.verdict.is_damaged() {
         let found =
             "the files were restored as they were packed, but the backup recorded them as DAMAGED";
         read.findings.push(
-            Finding::note(Rule::REFUSED_DATA, found).with_precaution(Precaution::VerifyFirst),
+            Finding::note(Code::REFUSED_DATA, found).with_precaution(Precaution::VerifyFirst),
         );
     }
     let result = RestoreResult {
@@ -162,14 +130,12 @@ pub fn restore_described(
         missing_grant = volume.and_then(|volume| owners.grant_on(&volume, target));
     }
     let attributes = recorded_attributes(&manifest, &read.own_paths);
-    Ok(Restoration {
-        restored: Restored {
-            result,
-            manifest,
-            dry: options.dry_run,
-            findings: read.findings,
-            owner,
-        },
+    Ok(Restored {
+        result,
+        manifest,
+        dry: options.dry_run,
+        findings: read.findings,
+        owner,
         provenance: read.provenance.unwrap_or_default(),
         links: read.links.len() as u64,
         attributes,
@@ -263,7 +229,7 @@ fn refuse_file(fs: &dyn Fs, target: &Path) -> Result<(), Error> {
         Ok(found) if found.kind != FileKind::Dir => Err(Error::Store(StoreError::Refused {
             path: target.to_owned(),
             what: "it exists and is not a directory".to_owned(),
-            way_out: "specify a directory that does not exist yet".to_owned(),
+            next_step: "specify a directory that does not exist yet".to_owned(),
         })),
         _ => Ok(()),
     }
@@ -444,7 +410,7 @@ impl FileWriter<'_> {
     /// In the manifest, the substitute for a very deep directory may come before its parent.
     fn parents_first<'m>(&self, manifest: &'m Manifest) -> Vec<&'m DirectoryLine> {
         let mut lines = Vec::from_iter(&manifest.directories);
-        lines.order_by(|a, b| self.paths.of(&a.path).cmp(self.paths.of(&b.path)));
+        lines.sort_by(|a, b| self.paths.of(&a.path).cmp(self.paths.of(&b.path)));
         lines
     }
 
@@ -489,7 +455,7 @@ impl FileWriter<'_> {
                     let found = format!(
                         "the symbolic link to {target:?} was not restored, because the file system has no links"
                     );
-                    findings.push(Finding::note(Rule::STRAY_FILES, found).at(member_place(
+                    findings.push(Finding::note(Code::STRAY_FILES, found).at(member_place(
                         self.archive,
                         name,
                         0,
@@ -556,7 +522,7 @@ impl FileWriter<'_> {
         let found = "a restored file differs from the file that was verified".to_owned();
         let kind = FaultKind::Note { found };
         let place = member_place(self.archive, &line.path, line.size_bytes);
-        let findings = findings_of(Fault::new(Code::DAMAGE, kind).at(place));
+        let findings = findings_of(Finding::new(Code::DAMAGE, kind).at(place));
         Err(Error::Mismatch { path: path.to_owned(), findings })
     }
 
@@ -564,7 +530,7 @@ impl FileWriter<'_> {
     fn finish_directories(&self, manifest: &Manifest, default_mode: u32) -> Result<(), Error> {
         for line in self.parents_first(manifest).into_iter().rev() {
             let path = self.paths.below(self.root, &line.path);
-            let line_error = |kind| damaged(self.archive, Fault::new(Code::DAMAGE, kind));
+            let line_error = |kind| damaged(self.archive, Finding::new(Code::DAMAGE, kind));
             let attributes = line.attributes().map_err(line_error)?;
             self.set_attributes(&path, &attributes, DIRECTORY_MODE_MASK)?;
             self.sync_dir(&path)?;
@@ -621,7 +587,7 @@ impl FileWriter<'_> {
 
     fn damaged(&self, line: &FileLine, kind: FaultKind) -> Error {
         let place = member_place(self.archive, &line.path, line.size_bytes);
-        damaged(self.archive, Fault::new(Code::DAMAGE, kind).at(place))
+        damaged(self.archive, Finding::new(Code::DAMAGE, kind).at(place))
     }
 }
 

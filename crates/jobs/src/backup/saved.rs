@@ -12,9 +12,7 @@ use crate::archive::{Framing, MemberKind, check_name, member_place};
 use crate::backup::foreign::{Foreign, is_in_place_of_log};
 use crate::backup::procedures::Repacking;
 use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
-use crate::model::{
-    Code, Fault, FaultKind, Finding, Findings, LogIndex, Place, Rule, Severity, Term,
-};
+use crate::model::{Code, FaultKind, Finding, Findings, LogIndex, Place, Severity, Term};
 use crate::store::detect::Packing;
 use crate::store::servers::{SavedForm, names};
 use crate::store::snapshots::read_meta;
@@ -114,7 +112,7 @@ impl<'s> Snapshot<'s> {
         let mut add_fault = |name: &str, kind| {
             let size_bytes = self.member(name).map_or(0, |member| member.size_bytes);
             let place = member_place(self.path, &format!("{}{name}", self.prefix), size_bytes);
-            findings.add(Fault::new(Code::BROKEN_SNAPSHOT, kind).at(place));
+            findings.push(Finding::new(Code::BROKEN_SNAPSHOT, kind).at(place));
         };
         let sums = String::from_utf8_lossy(self.text(SUMS_NAME));
         let meta = read_meta(self.text(META_NAME));
@@ -196,7 +194,7 @@ impl<'s> Snapshot<'s> {
                 let found =
                     format!("{whose} will refuse to restore this snapshot, because {first}");
                 let place = Place { file: self.path.into(), offset_bytes: 0, len_bytes: 0 };
-                let mut finding = Finding::note(Rule::REFUSED_DATA, found).at(place);
+                let mut finding = Finding::note(Code::REFUSED_DATA, found).at(place);
                 if !others.is_empty() {
                     finding = finding.with_detail(format!("Also, {}", others.join(", and ")));
                 }
@@ -210,8 +208,8 @@ impl<'s> Snapshot<'s> {
                 unlisted.join(" and ")
             );
             let place = member_place(self.path, &format!("{}{SUMS_NAME}", self.prefix), 0);
-            findings.add(
-                Fault::new(Code::BROKEN_SNAPSHOT, FaultKind::Rule { expected, found }).at(place),
+            findings.push(
+                Finding::new(Code::BROKEN_SNAPSHOT, FaultKind::Rule { expected, found }).at(place),
             );
         }
         Verified { foreign, findings, refusal }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, Manifest};
 use crate::backup::{begins_as_backup, is_named_as_tar};
-use crate::model::{Finding, Rule, Severity};
+use crate::model::{Code, Finding, Severity};
 use crate::store::fastlog::ANCHOR_FILE;
 use crate::store::journal::resolved;
 use crate::store::node_files::may_hold_state;
@@ -111,7 +111,7 @@ impl Scope {
         } else {
             "the log has no entries; if the application has state elsewhere, back that up too"
         };
-        let note = Finding::note(Rule::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Info);
+        let note = Finding::note(Code::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Info);
         (self.log_only || !self.left_out.is_empty()).then_some(note)
     }
 }

@@ -132,7 +132,7 @@ impl Selection {
             return Err(Error::Store(StoreError::Unsupported {
                 path: path.to_owned(),
                 what: what.to_owned(),
-                way_out: "stop the program, and leave out --live".to_owned(),
+                next_step: "stop the program, and leave out --live".to_owned(),
             }));
         }
         let fs = self.without_excluded(real, path)?;
@@ -179,8 +179,8 @@ fn refuse_excluded_log(
     let Some(file) = log.iter().chain(&vote_files).find(is_excluded) else { return Ok(()) };
     let what = "this file belongs to the log but is excluded, so the node could not be \
         restored from the backup";
-    let way_out = "exclude only files that the server does not need".to_owned();
-    Err(StoreError::Refused { path: file.clone(), what: what.to_owned(), way_out }.into())
+    let next_step = "exclude only files that the server does not need".to_owned();
+    Err(StoreError::Refused { path: file.clone(), what: what.to_owned(), next_step }.into())
 }
 
 /// The paths directly in `root` that hold no Raft state.

@@ -17,11 +17,11 @@ use crate::backup::file_list::{FileList, is_followed};
 use crate::backup::links::{Link, reached_below, target_inside};
 use crate::backup::manifest::{Manifest, NotPacked};
 use crate::backup::names::member_name;
-use crate::live::relative_target;
-use crate::model::{Finding, Findings, Order, Rule, Severity};
+use crate::live::link_target;
+use crate::model::{Code, Finding, Findings, Severity};
 use crate::store::node_files::NodeFiles;
 use crate::store::place_of;
-use crate::store::servers::with_known_state;
+use crate::store::servers::owner_of_directory;
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// What a backup stores and records of its special files.
@@ -100,7 +100,7 @@ impl OnDisk<'_> {
         let directories: HashSet<&Path> = list.directories.iter().map(|dir| &*dir.path).collect();
         let files = list.files.iter().map(|file| &*file.path);
         let packed: HashSet<&Path> = files.chain(directories.iter().copied()).collect();
-        let tasks = with_known_state(self.fs, self.root).map(|server| server.task_folders());
+        let tasks = owner_of_directory(self.fs, self.root).map(|server| server.files.task_folders);
         for path in &paths {
             let below = path.strip_prefix(self.root).unwrap_or(path);
             let is_in_archive = path.parent().is_some_and(|dir| directories.contains(dir));
@@ -137,7 +137,7 @@ impl OnDisk<'_> {
             special.note_unusual_target(self.fs, path, &written, &target);
             special.store(self, below, target, &found);
         }
-        special.links.order_by(|one, other| compare_names(&one.name, &other.name));
+        special.links.sort_by(|one, other| compare_names(&one.name, &other.name));
         for path in &list.placeholders {
             let below = path.strip_prefix(self.root).unwrap_or(path);
             special.not_packed.push(line(below, NotPacked::PLACEHOLDER));
@@ -180,7 +180,7 @@ impl SpecialFiles {
         link: &Path,
         found: &Metadata,
     ) {
-        let target = relative_target(parent_of(path), link);
+        let target = link_target(parent_of(path), link);
         let text = format!(
             "this path is stored as a symbolic link to {target:?}, because the server opens it \
              under that name"
@@ -205,7 +205,7 @@ impl SpecialFiles {
     }
 
     fn note(&mut self, path: &Path, found: String) {
-        let note = Finding::note(Rule::STRAY_FILES, found).at(place_of(path));
+        let note = Finding::note(Code::STRAY_FILES, found).at(place_of(path));
         self.findings.push(note.as_severity(Severity::Info));
     }
 
@@ -230,7 +230,7 @@ fn left_out(kind: &str) -> Option<Finding> {
         NotPacked::TASK_LINK => (LINK, Severity::Info),
         _ => ("this socket, pipe or device is not in the archive", Severity::Info),
     };
-    Some(Finding::note(Rule::STRAY_FILES, found).as_severity(severity))
+    Some(Finding::note(Code::STRAY_FILES, found).as_severity(severity))
 }
 
 impl Manifest {

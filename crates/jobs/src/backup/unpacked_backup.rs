@@ -10,11 +10,11 @@ use crate::backup::manifest::{DATA_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_
 use crate::backup::progress::Progress;
 use crate::backup::{Error, io_error};
 use crate::event::{Observer, Phase};
-use crate::model::{Code, Fault, FaultKind, Findings, Place};
+use crate::model::{Code, FaultKind, Finding, Findings, Place};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
 /// Compares the files in `dir` with the manifest in it. Finds nothing unless `dir` is a backup.
-pub fn check_unpacked(
+pub(crate) fn check_unpacked(
     fs: &dyn Fs,
     dir: &Path,
     observer: &mut dyn Observer,
@@ -38,8 +38,9 @@ pub fn check_unpacked(
                 Refusal::Version(version) => format!("it has version {version}"),
             };
             let found = format!("the files were not checked against {MANIFEST_NAME}: {why}");
-            findings.add(
-                Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(at(&path, size_bytes)),
+            findings.push(
+                Finding::new(Code::STRAY_FILES, FaultKind::Note { found })
+                    .at(at(&path, size_bytes)),
             );
             return Ok(findings);
         }
@@ -51,7 +52,7 @@ pub fn check_unpacked(
         let path = dir.join(&line.path);
         let found = difference(fs, &path, line, (&mut buffer, &mut progress))?;
         findings.extend(
-            found.map(|kind| Fault::new(Code::DAMAGE, kind).at(at(&path, line.size_bytes))),
+            found.map(|kind| Finding::new(Code::DAMAGE, kind).at(at(&path, line.size_bytes))),
         );
     }
     progress.finish()?;

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use crate::backup::{Checked, Packed, Verdict, VerdictFinding};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::{Code, Finding, Findings, Severity};
 use crate::node::{NodeState, damage_outside_entries};
 use crate::store::servers::recorded_without_secrets;
 use crate::store::{Input, Level, StoreError};
@@ -66,7 +66,7 @@ impl Verdict {
     pub fn lack(&self) -> Option<Finding> {
         let is_lack = |it: &Finding| {
             let has_length = it.place.as_ref().is_some_and(|place| place.len_bytes > 0);
-            it.code == Rule::GAP_AFTER_SNAPSHOT && it.index.is_none() && has_length
+            it.code == Code::GAP_AFTER_SNAPSHOT && it.index.is_none() && has_length
         };
         self.findings.iter().map(VerdictFinding::read).find(is_lack)
     }
@@ -111,7 +111,7 @@ impl Checked {
                 "the files are unchanged since they were packed, but raftlog could not check the \
                  store when it made the backup: {reason}"
             );
-            findings.push(Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Warning));
+            findings.push(Finding::note(Code::REFUSED_DATA, found).as_severity(Severity::Warning));
         }
         findings
     }

@@ -13,7 +13,7 @@ use crate::backup::foreign::{
 };
 use crate::backup::progress::Progress;
 use crate::backup::read::{Purpose, ReadResult, archive_error, read_through};
-use crate::backup::{Error, Foreign, Provenance, io_error, unpacked_observed};
+use crate::backup::{Error, Foreign, Provenance, io_error, unpacked};
 use crate::event::{Observer, Phase};
 use crate::model::Finding;
 use crate::node::watching;
@@ -157,7 +157,7 @@ impl Search<'_, '_> {
     }
 
     fn is_node_in_memory(&mut self, fs: &Arc<dyn Fs>, path: &Path) -> bool {
-        unpacked_observed(fs, path, self.observer).is_ok_and(|fs| holds_log(&fs, path))
+        unpacked(fs, path, self.observer).is_ok_and(|fs| holds_log(&fs, path))
     }
 
     fn only_one_in(

@@ -243,7 +243,7 @@ fn own_file(manifest: &Manifest, name: &str, bytes: &[u8]) -> Member {
 fn packing_error(error: archive::Error) -> Error {
     match error {
         archive::Error::Io(error) => Error::Io(error),
-        archive::Error::Fault(fault) => internal_error(Path::new("-"), fault.kind),
+        archive::Error::Fault(fault) => internal_error(Path::new("-"), fault.facts),
         archive::Error::Name { ref name, .. } => {
             Error::Name { path: PathBuf::from(name), reason: error.to_string() }
         }

@@ -137,24 +137,12 @@ impl Node {
         self
     }
 
-    /// Deletes the old files of all its changes, or moves them into `to`. Its server may be running.
+    /// Deletes the old files of all its changes, and the old logs at `beside`, which no journal records. With
+    /// `to`, they are moved there instead. Its server may be running.
     ///
     /// # Errors
     /// `OtherUnfinished` if an interrupted change can still be finished or reverted; see [`Error`].
     pub fn discard(
-        &self,
-        to: Option<&Path>,
-        dry_run: bool,
-        observer: &mut dyn Observer,
-    ) -> Result<Discarded, Error> {
-        self.discard_with(&[], to, dry_run, observer)
-    }
-
-    /// Like [`Node::discard`], and also for the old logs at `beside`, which no journal records.
-    ///
-    /// # Errors
-    /// As for [`Node::discard`].
-    pub fn discard_with(
         &self,
         beside: &[PathBuf],
         to: Option<&Path>,

@@ -13,7 +13,6 @@ use crate::change::switch::{self, Direction};
 use crate::change::work_dirs::{WorkDirs, remove_results, remove_work_dir, share};
 use crate::change::{Change, Changed, Effect, Error, Lease, Origin};
 use crate::event::Observer;
-use crate::model::Order;
 use crate::model::change::Losses;
 use crate::store::journal::{Journal, JournalPath, Recorded, Status, VERSION};
 use crate::vfs::{FileKind, OpenMode, parent_of};
@@ -257,7 +256,7 @@ impl Lease<'_> {
         }
         self.node.changes.retain(|other| other.number != change.number);
         self.node.changes.push(change.clone());
-        self.node.changes.order_by_key(|change| change.number);
+        self.node.changes.sort_by_key(|change| change.number);
         self.work = WorkDirs::new(&self.node);
         Ok(())
     }

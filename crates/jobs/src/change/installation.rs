@@ -113,7 +113,12 @@ impl Installation {
     ///
     /// # Errors
     /// If the node does not show where the application looks for its redb log.
-    pub fn place(&self, node: &Node, own: &Recognised, format: Format) -> Result<PathBuf, Error> {
+    pub(crate) fn place(
+        &self,
+        node: &Node,
+        own: &Recognised,
+        format: Format,
+    ) -> Result<PathBuf, Error> {
         if let Some(at) = &self.at {
             return Ok(at.clone());
         }
@@ -275,7 +280,7 @@ impl Fingerprint {
     }
 
     /// Whether the result is exactly the one that raftlog wrote and compared, if this matches.
-    pub fn covers_result(self) -> bool {
+    pub(crate) fn covers_result(self) -> bool {
         self.result.is_some()
     }
 }

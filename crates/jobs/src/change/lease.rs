@@ -10,7 +10,6 @@ use crate::change::files::{exists, failed, files_below};
 use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
-use crate::model::Order;
 use crate::rehearsal;
 use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
@@ -75,8 +74,7 @@ impl<'c> Lease<'c> {
 
     /// Keeps the node's log, which a job has opened and checked under this lease. An open store remembers
     /// the heads of its entries, so the gate need not read them again.
-    #[doc(hidden)]
-    pub fn keep_checked(&mut self, log: OpenStore) {
+    pub(crate) fn keep_checked(&mut self, log: OpenStore) {
         self.checked = Some(log);
     }
 
@@ -160,7 +158,7 @@ impl<'c> Lease<'c> {
         if let Some((position, holder)) = fs.user_of_any_deleted(&missing) {
             return Err(StoreError::Locked { path: missing[position].to_owned(), holder }.into());
         }
-        all.order();
+        all.sort();
         for file in all.iter().rev() {
             let locked = by_folder.entry(parent_of(file).to_owned()).or_default();
             *locked += 1;

@@ -38,7 +38,6 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::Order;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::{GroupEnd, Recorded, Status};
 use crate::store::redb::described::ConfirmedLayout;
@@ -322,7 +321,7 @@ impl Changed {
         let owned = journal.handovers.iter().map(|it| &*it.path);
         let mut paths: Vec<String> =
             switch::changed_paths(journal).chain(owned).map(text).collect();
-        paths.order();
+        paths.sort();
         paths.dedup();
         let is_applied = change.status == Status::Applied;
         let old_dirs = journal

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::change::Error;
 use crate::change::files::{children, files_below};
 use crate::change::resume::own_changed_paths;
-use crate::model::Rule;
+use crate::model::Code;
 use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::node_files::{NodeFiles, Role, is_application_file};
 use crate::store::open::app_files::app_files_at;
@@ -229,7 +229,7 @@ impl Node {
     }
 
     /// Whether `file` is known to be this node's: it is inside the node, or a change has put it in place.
-    pub fn has_file(&self, file: &Path) -> bool {
+    pub(crate) fn has_file(&self, file: &Path) -> bool {
         let real = |path: &Path| resolved(self.fs.as_ref(), path);
         let file = real(file);
         let is_below_named = self.description().is_some_and(|it| file.starts_with(real(&it.path)));
@@ -370,7 +370,7 @@ fn distant_placeholder(
 }
 
 fn home_of_unfinished(error: &OpenError) -> Option<&Path> {
-    let journal = error.finding().filter(|it| it.code == Rule::UNFINISHED_CHANGE)?.file()?;
+    let journal = error.finding().filter(|it| it.code == Code::UNFINISHED_CHANGE)?.file()?;
     journal.parent()?.parent()
 }
 

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use crate::change::files::{children, exists, failed, kind_of, tree};
 use crate::change::node::Spot;
 use crate::change::{Change, Error, Lineage, Log, Node};
-use crate::model::Order;
 use crate::model::change::Action;
 use crate::store::journal::{Access, Handover, JournalPath, resolved};
 use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
@@ -152,7 +151,7 @@ impl<'n> Plan<'n> {
         for (dir, mode) in &change.recorded_modes.narrowed {
             self.narrow(dir, *mode)?;
         }
-        self.items.order_by(|one, other| one.spot.real.cmp(&other.spot.real));
+        self.items.sort_by(|one, other| one.spot.real.cmp(&other.spot.real));
         // Two remedies may set the same file aside, or a file and its directory.
         self.items.dedup_by(|later, first| {
             later.new.is_none() && later.spot.real.starts_with(&first.spot.real)
@@ -370,7 +369,7 @@ impl<'n> Plan<'n> {
                 paths.push(from.clone());
             }
         }
-        paths.order();
+        paths.sort();
         paths.dedup_by(|later, first| later.starts_with(first));
         paths
     }

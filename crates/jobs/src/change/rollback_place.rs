@@ -53,13 +53,13 @@ fn is_named_as_database(path: &Path) -> bool {
 }
 
 fn unknown(files: &AppFiles) -> StoreError {
-    let mut way_out = "specify the path of that log as the target, after the FastLog".to_owned();
+    let mut next_step = "specify the path of that log as the target, after the FastLog".to_owned();
     if let Some(old_log) = &files.old_log {
-        way_out += &format!("; the FastLog was converted from {}", quoted_path(old_log));
+        next_step += &format!("; the FastLog was converted from {}", quoted_path(old_log));
     }
     StoreError::Refused {
         path: files.fastlog.clone(),
         what: "no placeholder shows where the old application looks for its redb log".to_owned(),
-        way_out,
+        next_step,
     }
 }

@@ -2,9 +2,11 @@
 
 use crate::compare::nodes::{Comparison, GroupVerdict, NodeView};
 use crate::compare::recover::{Refusal, one_history};
-use crate::model::{Order, Rule, Server, Suffrage};
+use crate::model::{Code, Server, Suffrage};
 use crate::node::{Evidence, NodeState};
 use crate::store::servers::{Recovers, is_uuid};
+
+const DOUBTS_ABOUT_MEMBERS: [Code; 2] = [Code::DOUBTFUL_MEMBERS, Code::MEMBER_LISTS_DIFFER];
 
 /// The id and the address that a member has from now on.
 pub type Address = (String, String);
@@ -12,7 +14,7 @@ pub type Address = (String, String);
 impl Comparison {
     /// A recovery would give every node the state of one, and the logs do not show which is right.
     pub(crate) fn refuse_different_states(&self) -> Result<(), Refusal> {
-        let Some(finding) = self.outcome.findings.iter().find(|it| it.code == Rule::STATES_DIFFER)
+        let Some(finding) = self.outcome.findings.iter().find(|it| it.code == Code::STATES_DIFFER)
         else {
             return Ok(());
         };
@@ -26,19 +28,19 @@ impl Comparison {
     ///
     /// # Errors
     /// See [`Refusal`].
-    #[doc(hidden)]
-    pub fn node_to_move(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+    pub(crate) fn node_to_move(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
         let cluster = &self.outcome.cluster;
         let verdict = one_history(cluster)?;
         self.refuse_different_states()?;
         self.refuse_separate_quorums()?;
         // An address that does not fit is what this mends.
-        let mut obstacles =
-            self.obstacles.iter().filter(|it| Rule::from(it.1.code) != Rule::DOUBTFUL_MEMBERS);
-        if let Some(((path, _), fault)) = obstacles.next() {
-            // A fault has only the nearest of the released codes.
-            let finding = self.outcome.findings.iter().find(|it| it.is_shown_by(fault));
-            let why = finding.map_or_else(|| fault.to_string(), ToString::to_string);
+        let mut obstacles = self.obstacles.iter();
+        let obstacle = obstacles.find(|(_, finding)| !DOUBTS_ABOUT_MEMBERS.contains(&finding.code));
+        if let Some(((path, _), obstacle)) = obstacle {
+            // The finding of the outcome also has the words of its remedy.
+            let listed =
+                self.outcome.findings.iter().find(|finding| finding.has_facts_of(obstacle));
+            let why = listed.unwrap_or(obstacle).to_string();
             return Err(Refusal::DoesNotStart { path: path.clone(), why });
         }
         let best = cluster.nodes.iter().filter(|node| verdict.most_complete.contains(&node.path));
@@ -174,7 +176,7 @@ fn moved_members(
     }
     let position =
         |server: &Server| given.iter().position(|it| it.member.as_ref() == Some(&server.id));
-    members.order_by_key(|server| position(server).unwrap_or(usize::MAX));
+    members.sort_by_key(|server| position(server).unwrap_or(usize::MAX));
     // dqlite's steps pair each directory with a member.
     if server.files.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
         return Err(doubtful(

@@ -85,8 +85,8 @@ impl<'s> Side<'s> {
     fn add_damage(&mut self, error: StoreError) -> Result<(), Error> {
         let StoreError::Fault(fault) = error else { return Err(error.into()) };
         self.unreadable = true;
-        if !self.store.opening_faults().iter().any(|known| fault.repeats(known)) {
-            self.findings.add(*fault);
+        if !self.store.opening_findings().iter().any(|known| fault.repeats(known)) {
+            self.findings.push(*fault);
         }
         Ok(())
     }

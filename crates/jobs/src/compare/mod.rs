@@ -49,8 +49,8 @@ use serde::Serialize;
 use crate::compare::fields::ComparedFields;
 use crate::compare::group::{Differ, GroupState, Side};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::model::{Findings, GroupId, IndexRange, LogIndex, Order, Selection};
-use crate::store::embedded::WayBack;
+use crate::model::{Findings, GroupId, IndexRange, LogIndex, Selection};
+use crate::store::embedded::Rollback;
 use crate::store::redb::{has_known_terms, has_unknown_vote};
 use crate::store::{Store, StoreError};
 
@@ -185,9 +185,9 @@ pub fn diff(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     let stored = [a, b];
-    let (way_back_a, way_back_b) = (WayBack::beside(a, b)?, WayBack::beside(b, a)?);
-    let a = way_back_a.as_ref().map_or(a, |view| view);
-    let b = way_back_b.as_ref().map_or(b, |view| view);
+    let (rollback_a, rollback_b) = (Rollback::beside(a, b)?, Rollback::beside(b, a)?);
+    let a = rollback_a.as_ref().map_or(a, |view| view);
+    let b = rollback_b.as_ref().map_or(b, |view| view);
     let mut fields = ComparedFields::new(a.profile(), b.profile(), &options.ignore)?;
     let has_terms = stored.into_iter().all(has_known_terms);
     if !has_terms {
@@ -212,10 +212,10 @@ pub fn diff(
     for group in &groups {
         let mut states = (side_a.state(group)?, side_b.state(group)?);
         if let (GroupState(Some(state_a)), GroupState(Some(state_b))) = &mut states {
-            if way_back_a.is_some() {
+            if rollback_a.is_some() {
                 state_machine::restore_mark(stored[0], side_a.own_name(group), state_a, state_b)?;
             }
-            if way_back_b.is_some() {
+            if rollback_b.is_some() {
                 state_machine::restore_mark(stored[1], side_b.own_name(group), state_b, state_a)?;
             }
             if has_unknown_vote(stored[0], state_a) || has_unknown_vote(stored[1], state_b) {
@@ -261,7 +261,7 @@ fn chosen_groups(
     mut present: Vec<GroupId>,
     group: Option<&GroupId>,
 ) -> Result<Vec<GroupId>, Error> {
-    present.order();
+    present.sort();
     present.dedup();
     match group {
         None => Ok(present),

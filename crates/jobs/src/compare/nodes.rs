@@ -41,8 +41,7 @@ pub use empty_voters::NoRestart;
 #[doc(hidden)]
 pub use no_recovery::NoRecovery;
 pub use outlines::{Untold, UntoldKind};
-#[doc(hidden)]
-pub use procedures::START_IN_ORDER;
+pub(crate) use procedures::START_IN_ORDER;
 use schemars::JsonSchema;
 use serde::Serialize;
 #[doc(hidden)]
@@ -64,7 +63,7 @@ use crate::compare::{Error, chosen_groups};
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::remedy::{Loss, Procedure, Remedy, Wording};
 use crate::model::{
-    Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
+    Code, Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, SnapshotView, Term,
 };
 use crate::node::application::{self, NamedNode, identify};
 use crate::node::{self, NodeState, advise, is_placeholder};
@@ -72,12 +71,6 @@ use crate::store::journal::GroupEnd;
 use crate::store::servers::questions::Objection;
 use crate::store::servers::{Recovers, differ_in_one_byte, is_uuid};
 use crate::store::{Format, StoreError};
-
-#[doc(hidden)]
-pub use left_out::{IncompatiblePair, find_incompatible_pair};
-
-#[doc(hidden)]
-pub use crate::compat::compare_nodes::*;
 
 /// The result of comparing nodes.
 #[derive(Clone, Debug)]
@@ -442,7 +435,7 @@ pub(crate) fn compare_nodes(
     comparison.superseded_backups = superseded_backups;
     // Nothing is in doubt once the entries show a conflict.
     if let Some(doubt) = doubt.filter(|_| comparison.serious_conflict().is_none()) {
-        comparison.outcome.findings.push(Finding::note(Rule::UNCHECKED, doubt.clone()));
+        comparison.outcome.findings.push(Finding::note(Code::UNCHECKED, doubt.clone()));
         comparison.doubt_about_history = Some(doubt);
     }
     let outcome = &mut comparison.outcome;
@@ -518,7 +511,7 @@ struct ComparedNode<'s> {
 
 impl ComparedNode<'_> {
     fn has_lost_records(&self) -> bool {
-        self.content.damage.with_code(Rule::DAMAGE) > 0
+        self.content.damage.with_code(Code::DAMAGE) > 0
     }
 
     /// A group whose name is lost is one of the others, and no node lacks it.
@@ -664,18 +657,18 @@ fn compare_logs(
     {
         let fault = node.content.obstacle(group).or_else(|| node.content.faults(group).next());
         let Some(fault) = fault else { continue };
-        obstacles.insert((node.path.to_owned(), group.clone()), fault.into());
+        obstacles.insert((node.path.to_owned(), group.clone()), fault.clone().without_remedy());
         let is_same = |known: &Finding| (known.code, &known.place) == (fault.code, &fault.place);
         // A ghost is a deleted entry that the server restores when it starts. It concerns only this
         // node, and the node's row in the report explains it.
-        if fault.code != Rule::GHOST && !findings.iter().any(is_same) {
+        if fault.code != Code::GHOST && !findings.iter().any(is_same) {
             findings.push(fault.clone());
         }
     }
     let mut has_outdated_voters = false;
     for node in nodes {
         findings.extend(
-            node.content.damage.iter().filter(|it| it.code == Rule::MEMBER_LISTS_DIFFER).cloned(),
+            node.content.damage.iter().filter(|it| it.code == Code::MEMBER_LISTS_DIFFER).cloned(),
         );
         let logs = groups.iter().filter_map(|group| node.content.log(group));
         for warning in logs.filter_map(|log| outdated_voters_warning(node.path, log)) {
@@ -799,7 +792,7 @@ fn changed_ids(nodes: &[ComparedNode<'_>], views: &[NodeView]) -> impl Iterator<
         let remedy = Remedy::from(Procedure::sentence("write-id", Loss::Nothing, &text));
         let is_new = servers.iter().all(|it| it.id != *id);
         is_new.then(|| {
-            Finding::note(Rule::DOUBTFUL_MEMBERS, found).with_remedy(remedy).in_group(&view.group)
+            Finding::note(Code::DOUBTFUL_MEMBERS, found).with_remedy(remedy).in_group(&view.group)
         })
     })
 }
@@ -812,7 +805,7 @@ fn outdated_voters_warning(path: &str, log: &node::Log) -> Option<Finding> {
          voters may be outdated",
         known.since.index
     );
-    Some(Finding::note(Rule::DOUBTFUL_MEMBERS, found).in_group(&log.group))
+    Some(Finding::note(Code::DOUBTFUL_MEMBERS, found).in_group(&log.group))
 }
 
 #[cfg(test)]

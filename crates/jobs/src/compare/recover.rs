@@ -11,17 +11,15 @@ use crate::compare::nodes::{
     ShardedRecovery, WhyNotKind,
 };
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
-use crate::model::{Finding, Findings, IndexRange, LogIndex, Order, Server, Suffrage, Term};
+use crate::model::{Finding, Findings, IndexRange, LogIndex, Server, Suffrage, Term};
 use crate::node::{Evidence, Log, NodeState};
 use crate::store::etcd_wal::START_FROM_COPY;
 use crate::store::servers::questions::{Kept, PeersJson};
 use crate::store::servers::questions::{Means, RecoveryStep};
+use crate::store::servers::steps_to_rejoin;
 use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
-use crate::store::{Owner, Recognised, rejoin};
+use crate::store::{Owner, Recognised};
 use crate::vfs::Fs;
-
-#[doc(hidden)]
-pub use crate::compat::recover::*;
 
 /// The `result` object in the JSON output of `recover`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
@@ -175,18 +173,11 @@ impl Peers {
 }
 
 /// Chooses the node to keep: the one that lacks the fewest possibly committed entries. The first
-/// node wins a tie. During joint consensus, a majority of each of two voter sets is needed. A
-/// [`Cluster`] does not list these sets, so this function only counts the voters to decide whether
-/// a majority was given.
+/// node wins a tie. A group in `joint_groups` needs a majority of both voter sets.
 ///
 /// # Errors
 /// See [`Refusal`].
-pub fn choice(cluster: &Cluster) -> Result<(&GroupVerdict, &NodeView), Refusal> {
-    choice_with_joint_groups(cluster, &JointGroups::new())
-}
-
-/// Like [`choice`], but a group in `joint_groups` needs a majority of both voter sets.
-pub(crate) fn choice_with_joint_groups<'c>(
+pub(crate) fn choose_survivor<'c>(
     cluster: &'c Cluster,
     joint_groups: &JointGroups,
 ) -> Result<(&'c GroupVerdict, &'c NodeView), Refusal> {
@@ -213,7 +204,7 @@ pub(crate) fn choice_with_joint_groups<'c>(
         return Err(Refusal::Doubtful { path, why });
     }
     if !best.other_logs.is_empty() {
-        let why = rejoin(None, &best.other_logs);
+        let why = steps_to_rejoin(None, &best.other_logs, None).join(". ");
         return Err(Refusal::Doubtful { path: best.path.clone(), why });
     }
     let voters = judged.filter(|node| is_majority_given && node.votes);
@@ -285,7 +276,7 @@ pub(crate) fn startable(node: &NodeView) -> Result<&NodeView, Refusal> {
 
 /// The node, if it is the only one given and the only voter, and its log knows it by another id than
 /// `member`. It needs a recovery although it could lead under its old id.
-pub fn renamed_voter<'c>(
+pub(crate) fn renamed_voter<'c>(
     cluster: &'c Cluster,
     member: &str,
 ) -> Option<(&'c GroupVerdict, &'c NodeView)> {
@@ -299,8 +290,7 @@ pub fn renamed_voter<'c>(
 
 /// The node, if it is the only one given, and its only error is that it is a copy which needs a recovery
 /// before its first start. `findings` are those of the comparison.
-#[doc(hidden)]
-pub fn lone_copy<'c>(
+pub(crate) fn lone_copy<'c>(
     cluster: &'c Cluster,
     findings: &Findings,
 ) -> Option<(&'c GroupVerdict, &'c NodeView)> {
@@ -589,7 +579,7 @@ fn own_server(node: &NodeState, best: &NodeView, member: Option<&str>) -> Result
     let membership = log.and_then(|log| log.last_known_membership());
     let servers = membership.map(|known| known.servers.as_slice()).unwrap_or_default();
     let mut members: Vec<String> = servers.iter().map(|one| one.id.clone()).collect();
-    members.order();
+    members.sort();
     let path = best.path.clone();
     let by_files = node.identity.as_ref().filter(|one| one.evidence == Evidence::Files);
     let id = match (by_files.map(|one| one.id.as_str()), member) {

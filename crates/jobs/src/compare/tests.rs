@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use super::*;
 use crate::event::Unobserved;
 use crate::model::{
-    AppendInstant, AppendTime, ByteOrder, Code, Fault, FaultKind, LogState, SharedBytes,
+    AppendInstant, AppendTime, ByteOrder, Code, FaultKind, Finding, LogState, SharedBytes,
     SnapshotNote, StableValue, Term, TimeForm, Zone,
 };
 use crate::store::memory::{EVERYTHING, MemoryStore, entry, located};
@@ -178,7 +178,7 @@ fn fields_that_one_format_cannot_store_are_skipped_and_listed() {
 fn a_damaged_entry_is_a_finding_and_its_store_is_not_identical() {
     let mut b = three_entries();
     // Any error-level code would do.
-    let fault = Fault::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
+    let fault = Finding::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
     b.group(&GroupId::Unnamed).1[1] = Err(Box::new(fault));
     let outcome =
         diff(&three_entries(), &b, &Options::default(), &mut Unobserved).expect("readable");

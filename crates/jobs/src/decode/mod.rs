@@ -18,12 +18,12 @@ use std::collections::BTreeSet;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::model::{Dialect, Entry, EntryKind, Order, Server};
+use crate::model::{Dialect, Entry, EntryKind, Server};
 use crate::store::dqlite::{Transaction, members};
 use crate::store::servers::decoders::Decoder;
 
 pub use crate::store::servers::decoders::{RequestType, Values};
-pub use crate::store::servers::{joint_majority, same_servers};
+pub use crate::store::servers::same_servers;
 #[doc(hidden)]
 pub use byte_arrays::replace_with_text;
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
@@ -32,9 +32,6 @@ pub(crate) use {
     chunks::{Joined, Joiner},
     hashicorp::lone_configuration,
 };
-
-#[doc(hidden)]
-pub use crate::compat::decode::*;
 
 /// The servers of a cluster, in the order in which the entry lists them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,18 +45,11 @@ pub struct Membership {
     pub decoder: &'static str,
 }
 
-impl Membership {
-    /// During joint consensus, the smallest number of servers that can be a majority of both sets
-    /// of voters. A server in both sets counts in each. `None` if the cluster is not in joint
-    /// consensus.
-    pub fn joint_majority(&self) -> Option<usize> {
-        joint_majority(&self.joint)
-    }
-}
+impl Membership {}
 
 /// Whether the payloads of two entries of `kind` hold the same membership or membership change,
 /// even if their bytes differ.
-pub fn same_meaning(dialect: Dialect, kind: EntryKind, a: &[u8], b: &[u8]) -> bool {
+pub(crate) fn same_meaning(dialect: Dialect, kind: EntryKind, a: &[u8], b: &[u8]) -> bool {
     let sets = |membership: &Membership| -> Vec<BTreeSet<String>> {
         membership.joint.iter().map(|set| set.iter().cloned().collect()).collect()
     };
@@ -79,8 +69,8 @@ pub(crate) fn meaning(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Opti
     let Some(Membership { mut servers, mut joint, .. }) = membership(dialect, kind, payload) else {
         return etcd::conf_change(dialect, kind, payload).map(|change| change.to_string());
     };
-    servers.order_by(|a, b| (&a.id, &a.address).cmp(&(&b.id, &b.address)));
-    joint.iter_mut().for_each(|set| set.order());
+    servers.sort_by(|a, b| (&a.id, &a.address).cmp(&(&b.id, &b.address)));
+    joint.iter_mut().for_each(|set| set.sort());
     serde_json::to_string(&(servers, joint)).ok()
 }
 
@@ -97,7 +87,7 @@ pub struct Decoded {
 /// or the dialect is d-engine's. Returns `None` if no decoder recognises the payload. The exception
 /// is a non-empty payload that [may hold passwords](hides_passwords): for such a payload, a
 /// placeholder is returned.
-pub(crate) fn payload_as_json(
+pub fn payload_as_json(
     program: Option<&Decoder>,
     dialect: Dialect,
     kind: EntryKind,
@@ -181,7 +171,7 @@ pub(crate) const CONFIGURATION_CODE: u32 = 5;
 
 /// Whether an entry carries a membership, and whether raftlog must be able to decode it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MembershipPayload {
+pub(crate) enum MembershipPayload {
     /// No membership.
     None,
     /// A membership or membership change, in an encoding chosen by the application.
@@ -198,7 +188,7 @@ pub enum MembershipPayload {
 /// `kind_code` is the number that stands for the entry's kind on disk. It matters because a store
 /// can also hold configurations that another library wrote. Configurations of hashicorp/raft have
 /// code 5, while those of other libraries have a different code or none.
-pub fn carries(
+pub(crate) fn carries(
     kind: EntryKind,
     kind_code: Option<u32>,
     memberships: &[EntryKind],
@@ -233,12 +223,7 @@ pub fn decodes_as_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) 
 
 /// Applies the membership change in an entry of `kind` to `servers`. Returns false if raftlog does
 /// not recognise the change.
-pub fn apply_membership_change(kind: EntryKind, payload: &[u8], servers: &mut Vec<Server>) -> bool {
-    apply_membership_change_in_dialect(Dialect::Any, kind, payload, servers)
-}
-
-/// As [`apply_membership_change`], for a log of `dialect`.
-pub fn apply_membership_change_in_dialect(
+pub fn apply_membership_change(
     dialect: Dialect,
     kind: EntryKind,
     payload: &[u8],
@@ -248,7 +233,7 @@ pub fn apply_membership_change_in_dialect(
 }
 
 /// The bytes of an entry that hold its membership in a log of `dialect`.
-pub fn membership_bytes(dialect: Dialect, entry: &Entry) -> &[u8] {
+pub(crate) fn membership_bytes(dialect: Dialect, entry: &Entry) -> &[u8] {
     match dialect {
         Dialect::Sofa => &entry.extra.note,
         _ => entry.payload_bytes(),

@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::bytes::{Cursor, Overlong};
 use crate::decode::Membership;
-use crate::model::{Dialect, NodeIds, Order, Server, Suffrage};
+use crate::model::{Dialect, NodeIds, Server, Suffrage};
 use crate::store::codec::read_bincode2_number;
 
 /// Maximum number of nodes in a membership. No real cluster has more.
@@ -128,7 +128,7 @@ fn membership_of(
             Server { id, address, suffrage }
         })
         .collect();
-    servers.order_by_cached_key(|server| {
+    servers.sort_by_cached_key(|server| {
         (server.id.parse::<u64>().unwrap_or(u64::MAX), server.id.clone())
     });
     let joint = match sets {
@@ -225,7 +225,7 @@ fn sorock(payload: &[u8]) -> Option<Membership> {
         let address = input.text()?;
         servers.push(Server { id: address.clone(), address, suffrage: Suffrage::Voter });
     }
-    servers.order_by(|a, b| a.id.cmp(&b.id));
+    servers.sort_by(|a, b| a.id.cmp(&b.id));
     let is_complete = input.cursor.is_empty() && !servers.is_empty();
     is_complete.then_some(Membership { servers, joint: Vec::new(), decoder: "sorock" })
 }

@@ -112,7 +112,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::decode::{readable, readable_text};
+    use crate::decode::{payload_for_people, text_for_people};
 
     const PIECES: [&[u8]; 18] = [
         b"[97,98]",
@@ -145,8 +145,8 @@ mod tests {
         #[test]
         fn no_match_is_ruled_out(pieces in prop::collection::vec(prop::sample::select(&PIECES[..]), 1..4), in_list: bool) {
             let payload = if in_list { [b"[", &pieces.join(&b',')[..], b"]"].concat() } else { pieces.concat() };
-            let decoded = readable(None, Dialect::Any, EntryKind::Command, &payload);
-            let shown = decoded.map_or_else(|| readable_text(None, &payload), |it| it.value.to_string());
+            let decoded = payload_for_people(None, Dialect::Any, EntryKind::Command, &payload);
+            let shown = decoded.map_or_else(|| text_for_people(None, &payload), |it| it.value.to_string());
             let shown: Vec<char> = shown.chars().collect();
             for text in (1..6).flat_map(|len| shown.windows(len)).map(String::from_iter) {
                 let search = RawSearch::new(&text);

@@ -7,7 +7,7 @@ use crate::backup::is_application_data;
 use crate::change::Node;
 use crate::gate::{Judged, procedures};
 use crate::model::change::Action;
-use crate::model::{Finding, Rule, Severity};
+use crate::model::{Code, Finding, Severity};
 use crate::node::logs::ReadLog;
 use crate::store::journal::{Recorded, resolved};
 use crate::store::node_files::may_be_written_since;
@@ -42,7 +42,7 @@ pub(super) fn warn(
     }
     let found = "this file was written after the reverted change, and is not put back; if it holds \
         the state machine, that is now ahead of the log";
-    let warning = Finding::note(Rule::STATE_MISMATCH, found).as_severity(Severity::Warning);
+    let warning = Finding::note(Code::STATE_MISMATCH, found).as_severity(Severity::Warning);
     judged.forgone.later_state =
         later.iter().map(|path| warning.clone().at(place_of(path))).collect();
 }

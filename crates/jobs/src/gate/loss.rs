@@ -8,7 +8,7 @@ use crate::event::Observer;
 use crate::gate::overlap::Overlap;
 use crate::gate::{Gate, identity};
 use crate::model::change::Losses;
-use crate::model::{EntryKind, Finding, GroupId, IndexRange, LogIndex, Rule, Severity, Term};
+use crate::model::{Code, EntryKind, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
 use crate::node::logs::{NodeLogs, ReadLog, end_of};
 use crate::node::{Log, NodeState};
 use crate::store::journal::resolved;
@@ -75,7 +75,7 @@ impl Forgone {
         let Some(after) = &after.node else { return forgone };
         let by_group = by_group(after);
         for own in before.read.iter().filter(|it| has_reliable_extent(&it.node)) {
-            let has_intact_state = own.node.findings().with_code(Rule::DAMAGED_DATABASE) == 0;
+            let has_intact_state = own.node.findings().with_code(Code::DAMAGED_DATABASE) == 0;
             for log in &own.node.logs {
                 // A conversion may drop the name of the only group.
                 let new = match (own.node.logs.len(), after.logs.as_slice()) {
@@ -127,7 +127,7 @@ impl Forgone {
         let is_guess = |finding: &Finding| {
             has_only_guesses
                 && !finding.is_error()
-                && matches!(finding.code, Rule::MISSING_TERM | Rule::UNDECODABLE)
+                && matches!(finding.code, Code::MISSING_TERM | Code::UNDECODABLE)
         };
         self.is_uncertain |=
             findings.iter().any(|finding| !is_guess(finding) && may_hide_end(own, finding));
@@ -286,7 +286,7 @@ pub(super) fn has_reliable_extent(node: &NodeState) -> bool {
     let findings = node.findings();
     let is_wrong = |it: &Finding| {
         it.is_error()
-            && matches!(it.code, Rule::WRONG_INDEX | Rule::UNFIT_INDEX | Rule::IMPOSSIBLE_STATE)
+            && matches!(it.code, Code::WRONG_INDEX | Code::UNFIT_INDEX | Code::IMPOSSIBLE_STATE)
     };
     !findings.iter().any(is_wrong) && mixed_up_path(&findings).is_none()
 }
@@ -323,7 +323,7 @@ fn has_state(new: &NodeState, own: StateMark, overlap: &Overlap) -> bool {
 /// Whether `log` may have had later entries or a later vote than those that can be read.
 fn may_hide_end(log: &ReadLog, finding: &Finding) -> bool {
     let is_state_lost =
-        matches!(finding.code, Rule::MISSING_TERM | Rule::LOW_TERM | Rule::IMPOSSIBLE_STATE);
+        matches!(finding.code, Code::MISSING_TERM | Code::LOW_TERM | Code::IMPOSSIBLE_STATE);
     // In a tree, the entries after a damaged page are found independently of it.
     let last = log.node.logs.first().and_then(|log| log.last).map(|id| id.index);
     let is_before_end =

@@ -40,7 +40,7 @@ use crate::verify::Answer;
 use crate::vfs::{Clock, Fs, parent_of};
 
 pub use loss::Forgone;
-pub use start::refuse_format;
+pub(crate) use start::refuse_format;
 pub use undo::has_advanced;
 
 /// The gate of one node.

@@ -7,7 +7,7 @@ use crate::change::{Goal, Node};
 use crate::event::Observer;
 use crate::gate::{Error, Gate};
 use crate::model::change::Action;
-use crate::model::{Finding, Remedy, Rule, Severity};
+use crate::model::{Code, Finding, Remedy, Severity};
 use crate::store::{Format, Owner, StoreError};
 use crate::verify::{self, Answer, Report};
 use crate::vfs::{FileKind, Fs};
@@ -16,7 +16,7 @@ use crate::vfs::{FileKind, Fs};
 ///
 /// # Errors
 /// `Unreadable` if `server` cannot read a log in `format`.
-pub fn refuse_format(server: Option<Owner>, format: Format) -> Result<(), Error> {
+pub(crate) fn refuse_format(server: Option<Owner>, format: Format) -> Result<(), Error> {
     match server {
         Some(server) if server.reads(format) == Some(false) => {
             Err(Error::Unreadable { server, format })
@@ -60,7 +60,7 @@ impl Gate<'_> {
             return Ok(());
         };
         let is_cured = |it: &Finding| {
-            own.format.is_cured_by_copy(it.code.into())
+            own.format.is_cured_by_copy(it.code)
                 || matches!(it.remedy(), Some(Remedy::Convert { .. } | Remedy::RewriteTimes(..)))
         };
         if now.findings.iter().any(|it| it.is_error() && is_cured(it)) {
@@ -118,7 +118,7 @@ pub(super) fn foreseen(preview: &dyn Fs, report: &Report) -> Vec<Finding> {
     };
     let is_certain = |finding: &&Finding| match finding.severity {
         Severity::Info => false,
-        Severity::Warning if finding.code == Rule::STRAY_FILES => {
+        Severity::Warning if finding.code == Code::STRAY_FILES => {
             !finding.file().is_some_and(is_link)
         }
         _ => true,

@@ -22,7 +22,7 @@ use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState, tail, watching};
 use crate::source::{NamedSource, Running};
 use crate::state_store;
-use crate::store::embedded::{Instructions, WayBack};
+use crate::store::embedded::{Instructions, Rollback};
 use crate::store::journal::{GroupEnd, Recorded, Status, resolved};
 use crate::store::open::app_files::{group_pattern_in, schema_of_source};
 use crate::store::open::kept_log;
@@ -132,7 +132,7 @@ fn require_snapshots(
     }
     // The rollback has merged the tables of the state machine into the file of the log.
     let file = StateFile::peek(fs, current.store()).ok().map(Arc::new);
-    let as_redb = WayBack::new(old.opened.store.as_ref(), &SinkOptions::default())
+    let as_redb = Rollback::new(old.opened.store.as_ref(), &SinkOptions::default())
         .following(Instructions { file, ..Instructions::default() });
     let mut groups = as_redb.snapshots_missing_from(current.opened.store.as_ref())?;
     let old_logs = by_group(&old.node);

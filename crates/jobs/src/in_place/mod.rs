@@ -150,7 +150,7 @@ impl Conversion {
         });
         // The copy reports damage.
         let is_intact =
-            log.store.opening_faults().iter().all(|fault| fault.severity < Severity::Error);
+            log.store.opening_findings().iter().all(|fault| fault.severity < Severity::Error);
         has_durability && has_path && has_state && is_intact
     }
 

@@ -12,10 +12,11 @@ use crate::migrate::{self, Destined};
 use crate::model::IoError;
 use crate::model::change::Action;
 use crate::store::embedded::StoreKind;
+use crate::store::fastlog::FastLogStore;
 use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
-    AppFiles, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
+    AppFiles, has_own_writes, has_run, is_same_place, is_source_of, kind_of_store, namesake,
 };
 use crate::store::open::interrupted_import;
 use crate::store::redb::described::ConfirmedLayout;
@@ -102,6 +103,33 @@ impl Conversion {
         }
     }
 
+    /// Refuses to convert a redb log to another path, if the application has run on a FastLog beside it.
+    /// The placeholder would lead to a log without the later writes.
+    fn refuse_second_conversion(
+        &self,
+        gate: &Gate<'_>,
+        own: &Recognised,
+    ) -> Result<(), StoreError> {
+        if self.target.is_none() || own.format != Format::Redb {
+            return Ok(());
+        }
+        let usual = Conversion { target: None, ..self.clone() };
+        let Some(logs) = TwoLogs::find(gate.fs, &own.store, gate.open, &usual) else {
+            return Ok(());
+        };
+        if !has_run(&FastLogStore::open(gate.fs, &logs.fastlog)?) {
+            return Ok(());
+        }
+        Err(StoreError::Refused {
+            path: logs.old_log,
+            what: format!(
+                "the application has run on {}, which has later writes",
+                logs.fastlog.display()
+            ),
+            next_step: "omit the target, so that this FastLog is kept".to_owned(),
+        })
+    }
+
     /// Chooses the paths for the conversion of `source`, and refuses what needs no copy to be refused.
     ///
     /// # Errors
@@ -117,6 +145,7 @@ impl Conversion {
         let to = self.request.to;
         gate::refuse_format(own.server(), to)?;
         interrupted_import::refuse_change(fs, Input::from(source))?;
+        self.refuse_second_conversion(gate, own)?;
         let installation = Installation { at: self.target.clone(), ..Installation::default() };
         let place = installation.place(lease.node(), own, to)?;
         let rolled_back = Input::from(source).app_files(fs).filter(|_| to == Format::Redb);
@@ -279,9 +308,10 @@ fn refuse_loss_of_old_log(
     Err(StoreError::Refused {
         path: path.to_owned(),
         what: format!("the rollback would replace this file, but it {obstacle}"),
-        way_out: "if nothing in the file is needed, move it out of the directory, and specify its \
+        next_step:
+            "if nothing in the file is needed, move it out of the directory, and specify its \
             old path as the target"
-            .to_owned(),
+                .to_owned(),
     })
 }
 

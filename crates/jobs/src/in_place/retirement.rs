@@ -88,16 +88,16 @@ impl<'r> Retirement<'r> {
         let fs = gate.fs.as_ref();
         let old_log = logs.old_log.as_path();
         let fastlog = FastLogStore::open(gate.fs, &logs.fastlog)?;
-        let mut faults = fastlog.opening_faults().iter();
+        let mut faults = fastlog.opening_findings().into_iter();
         if let Some(damage) = faults.find(|fault| fault.severity == Severity::Error) {
-            return Err(StoreError::from(damage.clone()).into());
+            return Err(StoreError::from(damage).into());
         }
         let durability = conversion.request.durability;
         if durability.is_some_and(|level| level != fastlog.default_durability().unwrap_or_default())
         {
             let what = "this FastLog is kept, so it does not get another durability";
-            let way_out = "run the command without --durability, and then again with it";
-            return Err(refused(&logs.fastlog, what, way_out).into());
+            let next_step = "run the command without --durability, and then again with it";
+            return Err(refused(&logs.fastlog, what, next_step).into());
         }
         let node = parent_of(old_log);
         let files = app_files_at(gate.fs, &logs.fastlog, node)
@@ -221,27 +221,31 @@ fn new_file<'c>(
                  written since the conversion",
                 old_log.display()
             );
-            let way_out = "look up which file the application opens. If it is this one, add \
-                --allow-loss other-tables. Otherwise move it out of the directory, and name a new \
-                file with --other-tables-to";
-            return Err(refused(split, &what, way_out).into());
+            let next_step = &format!(
+                "look up which file the application opens. If it opens {0}, add --allow-loss \
+                 other-tables. If it opens {1}, move {0} out of the directory, and name a new file \
+                 with --other-tables-to",
+                split.display(),
+                old_log.display()
+            );
+            return Err(refused(split, &what, next_step).into());
         }
         StateMachineIn::OldFileInsteadOf(split) => {
             let what = format!(
                 "this state machine is outdated, because the application has continued with the one in {}",
                 old_log.display()
             );
-            let way_out =
+            let next_step =
                 "move it out of the directory, and name a new file with --other-tables-to";
-            return Err(refused(split, &what, way_out).into());
+            return Err(refused(split, &what, next_step).into());
         }
         StateMachineIn::SplitFile(split) | StateMachineIn::OldFileOr(split) => {
             file = file.filter(|file| !is_same_place(fs, file, split));
             if file.is_some() && !old.has_newer_vote() {
                 let what = "the conversion has already moved the state machine to this file";
-                let way_out = "omit --other-tables-to. If the application has never used this file, \
+                let next_step = "omit --other-tables-to. If the application has never used this file, \
                     move it out of the directory instead";
-                return Err(refused(split, what, way_out).into());
+                return Err(refused(split, what, next_step).into());
             }
         }
         StateMachineIn::OldFile | StateMachineIn::Neither => {}
@@ -332,7 +336,7 @@ fn two_histories(logs: &TwoLogs, fastlog: &dyn Store) -> StoreError {
     let old_log = logs.old_log.display();
     let path = logs.fastlog.display();
     let what = format!("this log has entries or a purge mark that {path} lacks");
-    let way_out = if has_run(fastlog) {
+    let next_step = if has_run(fastlog) {
         format!(
             "do not delete either log. If there are other voters, let this node rejoin under a new id. \
              A sole voter loses the writes that only the other log has, whichever log it keeps. To keep \
@@ -342,13 +346,13 @@ fn two_histories(logs: &TwoLogs, fastlog: &dyn Store) -> StoreError {
     } else {
         format!("move the unused {path} out of the directory, and run this command again")
     };
-    refused(&logs.old_log, &what, &way_out)
+    refused(&logs.old_log, &what, &next_step)
 }
 
-fn refused(path: &Path, what: &str, way_out: &str) -> StoreError {
+fn refused(path: &Path, what: &str, next_step: &str) -> StoreError {
     StoreError::Refused {
         path: path.to_owned(),
         what: what.to_owned(),
-        way_out: way_out.to_owned(),
+        next_step: next_step.to_owned(),
     }
 }

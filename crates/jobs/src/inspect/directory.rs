@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::change::kept_bytes;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{Defragmentation, Error, Overview, usage_of};
-use crate::model::{Findings, Order};
+use crate::model::Findings;
 use crate::store::node_files::{NodeFiles, Role};
 use crate::store::open::snapshot_folders;
 use crate::store::servers::space::{self, Segments};
@@ -206,7 +206,7 @@ pub fn directory_of(
         can_free.push(in_state(Waste::History, history_bytes, drop_history.collect()));
     }
     can_free.retain(|it| it.bytes > 0);
-    can_free.order_by_key(|it| std::cmp::Reverse(it.bytes));
+    can_free.sort_by_key(|it| std::cmp::Reverse(it.bytes));
 
     let part = |(&kind, &bytes): (&Purpose, &u64)| {
         let count = match kind {
@@ -345,7 +345,7 @@ impl<'c> Count<'c> {
             Vec::new()
         });
         paths.retain(|path| !is_file_system_folder(self.fs, path));
-        paths.order();
+        paths.sort();
         let found = |path: PathBuf| self.fs.symlink_metadata(&path).ok().map(|it| (path, it));
         let is_here = |it: &Metadata| it.kind != FileKind::Dir || Some(it.identity.0) == device;
         paths.into_iter().filter_map(found).filter(|(_, it)| is_here(it)).collect()

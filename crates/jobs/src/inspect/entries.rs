@@ -11,7 +11,7 @@ use crate::inspect::{
     UtcTime, chosen_groups, fault_or_error, without_unusual_index_faults,
 };
 use crate::model::{
-    Dialect, Entry, EntryKind, Fault, GroupId, IndexRange, LogIndex, Selection, Term,
+    Dialect, Entry, EntryKind, Finding, GroupId, IndexRange, LogIndex, Selection, Term,
 };
 use crate::store::ahead::Ahead;
 use crate::store::open::memberships;
@@ -50,7 +50,7 @@ pub fn show_entries(
     // The sum must saturate, because a damaged group can claim any number of entries.
     let total = ranges.iter().map(|(_, range)| range.entries).fold(0, u64::saturating_add);
     let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
-    let opening = store.opening_faults();
+    let opening = store.opening_findings();
     let mut flow = opening.iter().cloned().try_for_each(|fault| stream.finding(fault));
     for (group, range) in ranges {
         if flow.is_break() {
@@ -270,7 +270,7 @@ impl<'v> Stream<'v> {
                 Err(error) => {
                     let fault = fault_or_error(error)?;
                     let is_reported =
-                        store.opening_faults().iter().any(|known| fault.repeats(known));
+                        store.opening_findings().iter().any(|known| fault.repeats(known));
                     if !is_reported && self.finding(fault).is_break() {
                         return Ok(ControlFlow::Break(()));
                     }
@@ -306,9 +306,9 @@ impl<'v> Stream<'v> {
     }
 
     /// Passes a finding to the visitor.
-    pub(super) fn finding(&mut self, fault: Fault) -> ControlFlow<()> {
+    pub(super) fn finding(&mut self, fault: Finding) -> ControlFlow<()> {
         let flow = (self.visit)(EntryItem::Finding(&fault));
-        self.streamed.findings.add(fault);
+        self.streamed.findings.push(fault);
         flow
     }
 

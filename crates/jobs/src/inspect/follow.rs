@@ -17,8 +17,9 @@ use crate::inspect::entries::{Decoding, Stream, decoding_of, selected_range};
 use crate::inspect::follow::shown::ShownEntries;
 use crate::inspect::tail::tail_of;
 use crate::inspect::{EntryItem, EntryQuery, Error, Streamed, chosen_groups, fault_or_error};
-use crate::model::{Code, Dialect, Fault, GroupId, IndexRange, LogIndex, Place, Selection, Term};
-use crate::store::follow::{Follow, PollOutcome, not_followable, skipped};
+use crate::model::{Code, Dialect, Finding, GroupId, IndexRange, LogIndex, Place, Selection, Term};
+use crate::store::follow::{Follow, PollOutcome, skipped};
+use crate::store::open::not_followable;
 use crate::store::{Located, Store, StoreError};
 use crate::vfs::Clock;
 
@@ -328,7 +329,7 @@ impl Following<'_> {
     fn show_entry(
         &mut self,
         group: &GroupId,
-        located: Result<Located, Fault>,
+        located: Result<Located, Finding>,
         observer: &mut dyn Observer,
     ) -> Result<ControlFlow<()>, Error> {
         let located = match located {
@@ -351,7 +352,7 @@ impl Following<'_> {
     }
 
     /// Shows a fault, unless it was shown before: a reopened store reports all its faults again.
-    fn show_fault(&mut self, fault: Fault) -> ControlFlow<()> {
+    fn show_fault(&mut self, fault: Finding) -> ControlFlow<()> {
         if let Some(place) = &fault.place {
             let key = (fault.code, Arc::clone(&place.file), place.offset_bytes);
             if self.reported.contains(&key) {

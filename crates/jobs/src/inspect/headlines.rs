@@ -103,7 +103,7 @@ impl Headlines {
     }
 
     /// What a command does, in a few words and without a secret.
-    pub fn of(&self, payload: &[u8]) -> Option<Headline> {
+    pub(crate) fn of(&self, payload: &[u8]) -> Option<Headline> {
         if let Some(program) = self.program {
             return program.headline(payload);
         }

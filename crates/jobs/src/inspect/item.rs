@@ -12,7 +12,7 @@ use crate::decode::{
     Values, hides_passwords, payload_as_json, payload_for_people, text_for_people,
 };
 use crate::model::{
-    AppendInstant, Dialect, Entry, EntryKind, Fault, GroupId, LogIndex, Place, SharedBytes, Term,
+    AppendInstant, Dialect, Entry, EntryKind, Finding, GroupId, LogIndex, Place, SharedBytes, Term,
 };
 use crate::store;
 use crate::store::servers::decoders::Decoder;
@@ -23,7 +23,7 @@ pub enum EntryItem<'i> {
     /// An entry.
     Entry(&'i EntryLine),
     /// Damage, reported at the position in the stream where it was found.
-    Finding(&'i Fault),
+    Finding(&'i Finding),
 }
 
 /// An entry as a line of the stream.
@@ -300,7 +300,7 @@ pub enum RecordItem<'i> {
     /// A record.
     Record(&'i RecordLine),
     /// Damage.
-    Finding(&'i Fault),
+    Finding(&'i Finding),
 }
 
 /// A record as a line of the stream.

@@ -46,7 +46,7 @@ mod usage;
 mod view;
 
 use crate::event::Stopped;
-use crate::model::{Code, EntryKind, Fault, Findings, GroupId, Selection, Severity};
+use crate::model::{Code, EntryKind, Finding, Findings, GroupId, Selection, Severity};
 use crate::node::{Identity, describe_group};
 use crate::store::servers::decoders::Wanted;
 use crate::store::{Format, Owner, Store, StoreError};
@@ -79,9 +79,6 @@ pub use {
     statistics::{Contents, statistics_of},
     usage::{Defragmentation, Revisions, StoreUsage, Stored, usage_of},
 };
-
-#[doc(hidden)]
-pub use crate::compat::inspect::*;
 
 /// Which entries are shown, and how.
 #[derive(Clone, Debug)]
@@ -250,12 +247,12 @@ fn chosen_groups(store: &dyn Store, group: Option<&GroupId>) -> Result<Vec<Group
 }
 
 /// Leaves out R127 (unusual index), which the overview reports when it checks Raft's invariants.
-fn without_unusual_index_faults(faults: Vec<Fault>) -> impl Iterator<Item = Fault> {
+fn without_unusual_index_faults(faults: Vec<Finding>) -> impl Iterator<Item = Finding> {
     faults.into_iter().filter(|fault| fault.code != Code::UNFIT_INDEX)
 }
 
 /// Returns the fault if `error` is damage, which is a finding. Every other error ends the job.
-fn fault_or_error(error: StoreError) -> Result<Fault, Error> {
+fn fault_or_error(error: StoreError) -> Result<Finding, Error> {
     match error {
         StoreError::Fault(fault) => Ok(*fault),
         other => Err(Error::Store(other)),

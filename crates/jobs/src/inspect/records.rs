@@ -25,9 +25,9 @@ pub fn records(
     }
     let mut streamed = Streamed::default();
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
-    for fault in store.opening_faults() {
-        streamed.findings.add(fault.clone());
-        if visit(RecordItem::Finding(fault)).is_break() {
+    for fault in store.opening_findings() {
+        streamed.findings.push(fault.clone());
+        if visit(RecordItem::Finding(&fault)).is_break() {
             return Ok(streamed);
         }
     }

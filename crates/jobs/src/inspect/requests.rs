@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::{Error, RequestStats, TimesView, UtcTime, fault_or_error};
-use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, Order};
+use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
 use crate::store::releases::Release;
 use crate::store::servers::decoders::Decoder;
 use crate::store::servers::owner_of_keys;
@@ -63,7 +63,7 @@ pub(super) fn count(
     meter.finish(observer)?;
     let mut stats: Vec<RequestStats> =
         types.into_iter().map(|(name, counts)| counts.stats(name, &times)).collect();
-    stats.order_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.request.cmp(&b.request)));
+    stats.sort_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.request.cmp(&b.request)));
     Ok((stats, times.view()))
 }
 

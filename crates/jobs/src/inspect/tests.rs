@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::path::Path;
 
 use super::*;
 use crate::event::Unobserved;
@@ -11,22 +12,30 @@ use crate::model::{
     LogIndex, LogState, SharedBytes, StableValue, Term, TimeForm, Vote, Zone,
 };
 use crate::store::memory::{MemoryStore, entry, located, place};
-use crate::store::{Record, RecordChecksum, RecordRaftState, RecordStatus};
+use crate::store::{
+    Input, Recognised, Record, RecordChecksum, RecordRaftState, RecordStatus, Store,
+};
 
-fn fault(code: Code, offset_bytes: u64) -> Fault {
-    Fault::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(offset_bytes))
+fn fault(code: Code, offset_bytes: u64) -> Finding {
+    Finding::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(offset_bytes))
 }
 
-fn source_of(store: &MemoryStore) -> Source<'_> {
-    Source { store, snapshots: None }
+fn examine(
+    store: &MemoryStore,
+    group: Option<&GroupId>,
+    with_stats: bool,
+) -> Result<Outcome, Error> {
+    let description = Recognised::of(Path::new(""), store.format());
+    let input = Input { store, description: &description, snapshots: None };
+    super::overview_of(input, group, with_stats, &mut Unobserved)
 }
 
 fn overview_of(store: &MemoryStore) -> Outcome {
-    overview(source_of(store), None, &mut Unobserved).expect("readable")
+    examine(store, None, false).expect("readable")
 }
 
 /// Index of each entry and code of each finding, in stream order.
-fn list_items(store: &MemoryStore, options: &EntryOptions) -> Vec<String> {
+fn list_items(store: &MemoryStore, options: &EntryQuery) -> Vec<String> {
     let mut lines = Vec::new();
     let mut visit = |item: EntryItem<'_>| {
         lines.push(match item {
@@ -35,7 +44,7 @@ fn list_items(store: &MemoryStore, options: &EntryOptions) -> Vec<String> {
         });
         ControlFlow::Continue(())
     };
-    entries(store, options, &mut visit, &mut Unobserved).expect("readable");
+    show_entries(store, options, &mut visit, &mut Unobserved).expect("readable");
     lines
 }
 
@@ -50,8 +59,8 @@ fn json(entry: Entry, payload: PayloadMode) -> serde_json::Value {
         }
         ControlFlow::Continue(())
     };
-    let options = EntryOptions { payload, ..EntryOptions::default() };
-    entries(&store, &options, &mut visit, &mut Unobserved).expect("readable");
+    let options = EntryQuery { payload, ..EntryQuery::default() };
+    show_entries(&store, &options, &mut visit, &mut Unobserved).expect("readable");
     value.expect("an entry")
 }
 
@@ -67,7 +76,7 @@ fn an_overview_has_bounds_terms_counts_and_holes() {
     assert_eq!(view.holes, [range(5, 6), range(8, 8)]);
     assert_eq!(view.holes_total, 2);
     assert_eq!(view.by_kind, BTreeMap::from([("command".to_owned(), 4)]));
-    assert_eq!(outcome.findings.count(Code::HOLE), 2, "each hole is an error (R101)");
+    assert_eq!(outcome.findings.with_code(Code::HOLE), 2, "each hole is an error (R101)");
 }
 
 #[test]
@@ -90,8 +99,8 @@ fn damage_is_a_finding_and_an_undecodable_entry_is_not_a_hole() {
     log.insert(1, Err(Box::new(fault(Code::DAMAGED_DATABASE, 1))));
     let outcome = overview_of(&store);
     assert_eq!(outcome.overview.groups[0].holes, []);
-    assert_eq!(outcome.findings.count(Code::DAMAGED_DATABASE), 1, "reported once");
-    assert_eq!(outcome.findings.count(Code::UNDECODABLE), 1);
+    assert_eq!(outcome.findings.with_code(Code::DAMAGED_DATABASE), 1, "reported once");
+    assert_eq!(outcome.findings.with_code(Code::UNDECODABLE), 1);
 }
 
 #[test]
@@ -147,7 +156,7 @@ fn the_newest_membership_that_decodes_is_shown() {
 #[test]
 fn statistics_count_kinds_terms_and_sizes() {
     let store = MemoryStore::of(&[(1, 1), (2, 1), (3, 4)]);
-    let outcome = stats(source_of(&store), None, &mut Unobserved).expect("readable");
+    let outcome = examine(&store, None, true).expect("readable");
     let stats = outcome.overview.stats.expect("asked for");
     assert_eq!(stats.by_kind, BTreeMap::from([("command".to_owned(), 3)]));
     let terms: Vec<(Term, u64, LogIndex, LogIndex)> = stats
@@ -167,22 +176,22 @@ fn statistics_count_kinds_terms_and_sizes() {
 fn entries_are_selected_by_index_term_kind_and_limit() {
     let mut store = MemoryStore::of(&[(1, 1), (2, 1), (3, 2), (4, 2), (5, 3)]);
     store.unnamed_entry(2).kind = EntryKind::Noop;
-    let all = EntryOptions::default();
+    let all = EntryQuery::default();
     let range = |text: &str| text.parse::<Selection>().expect("a range");
     assert_eq!(list_items(&store, &all), ["1", "2", "3", "4", "5"]);
-    let by_index = EntryOptions { index: range("2..3"), ..all.clone() };
+    let by_index = EntryQuery { index: range("2..3"), ..all.clone() };
     assert_eq!(list_items(&store, &by_index), ["2", "3"]);
-    let last = EntryOptions { index: range("~2"), ..all.clone() };
+    let last = EntryQuery { index: range("~2"), ..all.clone() };
     assert_eq!(list_items(&store, &last), ["4", "5"]);
-    let by_term = EntryOptions { term: range("2.."), ..all.clone() };
+    let by_term = EntryQuery { term: range("2.."), ..all.clone() };
     assert_eq!(list_items(&store, &by_term), ["3", "4", "5"]);
-    let last_terms = EntryOptions { term: range("~2"), ..all.clone() };
+    let last_terms = EntryQuery { term: range("~2"), ..all.clone() };
     assert_eq!(list_items(&store, &last_terms), ["3", "4", "5"]);
-    let by_kind = EntryOptions { kinds: vec![EntryKind::Noop], ..all.clone() };
+    let by_kind = EntryQuery { kinds: vec![EntryKind::Noop], ..all.clone() };
     assert_eq!(list_items(&store, &by_kind), ["3"]);
-    let limited = EntryOptions { limit: Some(2), ..all.clone() };
+    let limited = EntryQuery { limit: Some(2), ..all.clone() };
     assert_eq!(list_items(&store, &limited), ["1", "2"]);
-    let none = EntryOptions { limit: Some(0), ..all };
+    let none = EntryQuery { limit: Some(0), ..all };
     assert_eq!(list_items(&store, &none), [""; 0]);
 }
 
@@ -192,7 +201,7 @@ fn the_last_entry_of_each_group_is_chosen() {
     let entries = (500..510).map(|index| Ok(located(entry(index, 1)))).collect();
     store.groups.insert(GroupId::named("later"), (LogState::default(), entries));
     store.groups.insert(GroupId::named("none"), (LogState::default(), Vec::new()));
-    let last = EntryOptions { index: Selection::Last(1), ..EntryOptions::default() };
+    let last = EntryQuery { index: Selection::Last(1), ..EntryQuery::default() };
     assert_eq!(list_items(&store, &last), ["2", "509"]);
 }
 
@@ -206,7 +215,7 @@ fn findings_appear_between_the_entries_where_they_occur() {
     log[1].as_mut().expect("readable").faults =
         vec![fault(Code::TRAILING_BYTES, 5), fault(Code::UNFIT_INDEX, 5)];
     log.insert(2, Err(Box::new(fault(Code::UNDECODABLE, 7))));
-    let lines = list_items(&store, &EntryOptions::default());
+    let lines = list_items(&store, &EntryQuery::default());
     assert_eq!(lines, ["R114", "1", "R124", "2", "R122", "4"]);
 }
 
@@ -218,8 +227,8 @@ fn a_visitor_can_end_the_stream() {
         seen += 1;
         if seen == 2 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    let options = EntryOptions::default();
-    entries(&store, &options, &mut visit, &mut Unobserved).expect("no error");
+    let options = EntryQuery::default();
+    show_entries(&store, &options, &mut visit, &mut Unobserved).expect("no error");
     assert_eq!(seen, 2);
 }
 
@@ -346,12 +355,12 @@ fn an_absent_group_is_refused_by_overview_entries_and_records() {
     let store = MemoryStore::of(&[(1, 1)]);
     let group = Some(GroupId::named("x"));
     let absent = |error: Error| matches!(error, Error::NoSuchGroup { .. });
-    assert!(absent(
-        overview(source_of(&store), group.as_ref(), &mut Unobserved).expect_err("absent")
-    ));
-    let options = EntryOptions { group: group.clone(), ..EntryOptions::default() };
+    assert!(absent(examine(&store, group.as_ref(), false).expect_err("absent")));
+    let options = EntryQuery { group: group.clone(), ..EntryQuery::default() };
     let mut visit = |_: EntryItem<'_>| ControlFlow::Continue(());
-    assert!(absent(entries(&store, &options, &mut visit, &mut Unobserved).expect_err("absent")));
+    assert!(absent(
+        show_entries(&store, &options, &mut visit, &mut Unobserved).expect_err("absent")
+    ));
     let options = RecordOptions { group, limit: None };
     let mut visit = |_: RecordItem<'_>| ControlFlow::Continue(());
     assert!(absent(records(&store, &options, &mut visit, &mut Unobserved).expect_err("absent")));

@@ -106,7 +106,7 @@ pub fn usage_of(
     })??;
     // The quick check has already reported the damage of a small store.
     if let Some(fault) = measured.fault.filter(|_| findings.errors() == 0) {
-        findings.add(fault);
+        findings.push(fault);
     }
     let defrag = Defragmentation {
         frees_bytes: file.size_bytes.saturating_sub(measured.defragmented_bytes),

@@ -10,7 +10,7 @@ use crate::event::{Meter, Observer, Phase};
 use crate::inspect::tally::{Counted, Row, Tally};
 use crate::inspect::{EntryQuery, SnapshotLine};
 use crate::keys::{Content, Error, KeySources, Revisions, Selection};
-use crate::model::{Finding, LogIndex, Order, Rule, Server, Severity, Term};
+use crate::model::{Code, Finding, LogIndex, Server, Severity, Term};
 use crate::rewind::input::Kind;
 use crate::store::servers::decoders::{Wanted, readable};
 use crate::store::servers::state_machine::Source;
@@ -138,7 +138,7 @@ impl KeySources {
             by_kind =
                 kinds.into_iter().map(|it| Share::exact(it.name, it.count, it.bytes)).collect();
         }
-        by_kind.order_by_key(|share| (std::cmp::Reverse(share.bytes), share.name.clone()));
+        by_kind.sort_by_key(|share| (std::cmp::Reverse(share.bytes), share.name.clone()));
         if with_stats {
             let rest = by_kind.iter().fold(state_bytes, |rest, it| rest.saturating_sub(it.bytes));
             let history = if state.revisions().is_some() { "old revisions, " } else { "" };
@@ -180,7 +180,7 @@ impl KeySources {
     /// Without a log, only damage makes keys uncertain.
     fn findings(&self, doubts: &[String]) -> Vec<Finding> {
         let finding = |why: &String| {
-            Finding::note(Rule::BROKEN_SNAPSHOT, why.clone())
+            Finding::note(Code::BROKEN_SNAPSHOT, why.clone())
                 .at(place_of(&self.own.name))
                 .as_severity(Severity::Error)
         };

@@ -223,7 +223,7 @@ impl State<'_> {
     }
 
     /// The history in the store that was read, if it keeps one.
-    pub fn revisions(&self) -> Option<&Revisions> {
+    pub(crate) fn revisions(&self) -> Option<&Revisions> {
         self.replayed.later.as_ref().unwrap_or(&self.replayed.machine).revisions()
     }
 

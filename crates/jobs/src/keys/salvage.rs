@@ -3,7 +3,7 @@
 
 use crate::event::{Meter, Observer, Phase};
 use crate::keys::Error;
-use crate::model::{GroupId, HeadRun, IndexRange, Rule};
+use crate::model::{Code, GroupId, HeadRun, IndexRange};
 use crate::node::{check_snapshots, watching};
 use crate::rewind::input::Input;
 use crate::store::servers::{UNKNOWN_PROGRAM, all};
@@ -65,7 +65,7 @@ pub(super) fn read(
     let end_of = |ranges: &[IndexRange]| ranges.last().map(|it| it.last());
     let may_lack_end = salvaged.open_end.is_some()
         || end_of(&salvaged.missing) > end_of(&input.parts)
-        || input.damage.iter().any(|it| [Rule::TORN_WRITE, Rule::OLDER_COMMIT].contains(&it.code));
+        || input.damage.iter().any(|it| [Code::TORN_WRITE, Code::OLDER_COMMIT].contains(&it.code));
     input.damage.clear();
     input.salvaged = Some((salvage, server));
     Ok(may_lack_end)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::backup;
 use crate::event::Observer;
 use crate::keys::{Error, KeySources, Moment, Request, salvage};
-use crate::model::{LogIndex, Rule};
+use crate::model::{Code, LogIndex};
 use crate::node::check_snapshots;
 use crate::rewind::input::{Input, Kind, Opening, State};
 use crate::rewind::{self, indexes::after};
@@ -165,7 +165,7 @@ fn doubt_about_end(node: &Input) -> Option<String> {
     let last = node.last();
     let at_end = node.damage.iter().find(|it| {
         let is_last = it.index.map_or(node.parts.len() <= 1, |it| it >= last);
-        it.code == Rule::OLDER_COMMIT || (it.is_error() && is_last)
+        it.code == Code::OLDER_COMMIT || (it.is_error() && is_last)
     });
     let beyond = after(last, node.last_known());
     let lost =

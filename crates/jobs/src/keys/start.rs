@@ -5,7 +5,6 @@ use std::ops::ControlFlow;
 
 use crate::event::Observer;
 use crate::keys::{Doubt, Error, KeySources, Moment, commits};
-use crate::model::Order;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::State;
@@ -98,7 +97,7 @@ pub(super) fn best_of(
     let complete = chain.complete_after(last)..=last;
     let mut exact: Vec<&State> =
         chain.proven_states().filter(|it| complete.contains(&it.end())).collect();
-    exact.order_by_key(|state| Reverse(state.end()));
+    exact.sort_by_key(|state| Reverse(state.end()));
     // Such a snapshot may hold later writes, so the oldest state is the most exact.
     let is_loose = opened.server.operation.undo.is_some_and(|it| it.has_loose_snapshots);
     if is_loose && opened.request.moment != Moment::End {
@@ -145,7 +144,7 @@ fn nearest_origin(replay: Replay<'_>, observer: &mut dyn Observer) -> Result<Ori
     });
     let mut states: Vec<_> =
         sound.chain(damaged).filter(|(it, _)| it.end() <= replay.last).collect();
-    states.order_by_key(|(state, _)| Reverse(state.end()));
+    states.sort_by_key(|(state, _)| Reverse(state.end()));
     for (state, doubt) in states {
         let origin = Origin { doubt, ..replay.origin(state, observer)? };
         if origin.file.as_ref().is_none_or(|it| it.fs.metadata(&it.path).is_ok()) {

@@ -18,7 +18,7 @@ use crate::live::descriptors::{GONE, Reopened, SharedScratch, kept_open_max};
 use crate::live::links::Links;
 use crate::live::listing::{Lister, Listing, Role};
 use crate::live::{Error, Options};
-use crate::model::{IoError, Order};
+use crate::model::IoError;
 use crate::store::StoreError;
 use crate::store::fastlog::FastLogStore;
 use crate::store::node_files::NodeFiles;
@@ -87,7 +87,7 @@ impl<'c> Catcher<'c> {
             Some((found.modified_unix_ns, path.clone(), habits.delay))
         };
         let mut known: Vec<_> = caught.filter_map(habits).collect();
-        known.order();
+        known.sort();
         let (mut server, mut may_miss_server) = (None, false);
         // Even a look at a lock takes it for a moment, in which a starting server would fail.
         for (_, path, _) in known.iter().rev().take(4) {
@@ -212,7 +212,7 @@ impl<'c> Catcher<'c> {
         self.kept_open.retain(|path| self.copies.contains_key(path));
         let mut files: Vec<_> = listing.iter().filter(|(_, (role, _))| is_caught(*role)).collect();
         // Large files gain most from descriptors of their own, which allow a reflink or no copy at all.
-        files.order_by_key(|(_, (_, found))| Reverse(found.size_bytes));
+        files.sort_by_key(|(_, (_, found))| Reverse(found.size_bytes));
         let kept_open_max = kept_open_max();
         for (path, (role, found)) in files {
             if let Some(copy) = self.copies.get_mut(path) {
@@ -273,7 +273,7 @@ impl<'c> Catcher<'c> {
         self.copy_new_files(meter, observer)?;
         let mut copies: Vec<_> = self.copies.iter_mut().collect();
         // The busiest file gets the shortest time between the two looks at its head.
-        copies.order_by_key(|(_, copy)| (copy.is_log(), copy.listed.modified_unix_ns));
+        copies.sort_by_key(|(_, copy)| (copy.is_log(), copy.listed.modified_unix_ns));
         let (began, mut busy) = (self.clock.monotonic(), None);
         for _ in 0..TRIES {
             busy = busy_file(&mut copies, self.options)?;
@@ -322,7 +322,7 @@ impl<'c> Catcher<'c> {
         let mut is_proven = true;
         let mut copies: Vec<_> = self.copies.iter_mut().collect();
         // The pages of a tree are overwritten soon, and a log keeps what it has.
-        copies.order_by_key(|(_, copy)| (copy.is_log(), copy.listed.size_bytes));
+        copies.sort_by_key(|(_, copy)| (copy.is_log(), copy.listed.size_bytes));
         for (path, copy) in copies {
             if !copy.prove(&mut progress(meter, observer)).map_err(failure(path, self.options))? {
                 (is_proven, self.busy) = (false, path.clone());
@@ -346,7 +346,7 @@ impl<'c> Catcher<'c> {
         let links = links.unwrap_or_default();
         let mut listed: Vec<_> = self.listing.iter().collect();
         // If a file was listed under two paths and copied under one, the copy is shown.
-        listed.order_by_key(|(path, (role, _))| (*role != Role::Other, *path));
+        listed.sort_by_key(|(path, (role, _))| (*role != Role::Other, *path));
         for (path, (role, found)) in listed {
             let shown = match (role, self.copies.get(path)) {
                 (Role::Dir, _) => Shown::Dir(*found),

@@ -4,8 +4,9 @@
 //! showed both as files would have two logs.
 
 use std::collections::BTreeMap;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
+use crate::fastlog::paths::relative;
 use crate::live::listing::{Listing, Role};
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
@@ -50,7 +51,7 @@ impl Links {
                 included.push((link.real.clone(), destination.clone()));
             }
             if destination != path {
-                let target = relative_target(parent_of(&path), &destination);
+                let target = link_target(parent_of(&path), &destination);
                 links.shown.push(ShownLink { path, metadata: link.metadata, target });
             }
         }
@@ -102,9 +103,7 @@ fn outer_first<'s, 'l>(links: &'s [ListedLink<'l>], real_root: &Path) -> Vec<&'s
 
 /// The target of a link in the directory `from` that leads to `to`. Both are relative to the same
 /// directory.
-pub(crate) fn relative_target(from: &Path, to: &Path) -> PathBuf {
-    let shared = from.iter().zip(to).take_while(|(one, other)| one == other).count();
-    let climbs = from.components().skip(shared).map(|_| Component::ParentDir);
-    let way: PathBuf = climbs.chain(to.components().skip(shared)).collect();
+pub(crate) fn link_target(from: &Path, to: &Path) -> PathBuf {
+    let way = relative(from, to);
     if way.as_os_str().is_empty() { PathBuf::from(".") } else { way }
 }

@@ -32,7 +32,7 @@ mod instant;
 mod links;
 mod listing;
 
-pub(crate) use links::relative_target;
+pub(crate) use links::link_target;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -42,7 +42,7 @@ use std::time::Duration;
 
 use crate::event::{Event, Observer, Stopped};
 use crate::live::instant::{Catcher, failure};
-use crate::model::{FaultKind, Finding, IoError, Rule, Severity};
+use crate::model::{Code, FaultKind, Finding, IoError, Severity};
 use crate::node::NodeState;
 use crate::store::node_files::NodeFiles;
 use crate::store::open::app_files::app_files_at;
@@ -141,8 +141,7 @@ impl From<Stopped> for Error {
 ///
 /// # Errors
 /// See [`Error`].
-#[doc(hidden)]
-pub fn catch(
+pub(crate) fn catch(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     (path, open): (&Path, &OpenOptions),
@@ -223,7 +222,7 @@ fn refuse_format(found: &Recognised) -> Result<(), StoreError> {
     Err(StoreError::Unsupported {
         path: found.store.clone(),
         what: format!("raftlog cannot read {} while its server runs", found.format),
-        way_out: format!(
+        next_step: format!(
             "stop the server, or read a snapshot of its volume. `--live` works with {}",
             known.map(Format::as_str).collect::<Vec<_>>().join(", ")
         ),
@@ -269,7 +268,7 @@ impl Check<'_> {
                 Err(error) => faults.extend(error.finding().cloned()),
             }
         }
-        faults.retain(|fault| fault.severity > Severity::Info || fault.code == Rule::TORN_WRITE);
+        faults.retain(|fault| fault.severity > Severity::Info || fault.code == Code::TORN_WRITE);
         Ok(faults)
     }
 
@@ -283,7 +282,7 @@ impl Check<'_> {
         let mut has_undone = false;
         // A write that is complete but breaks a rule is damage.
         let is_torn = |fault: &&Finding| {
-            fault.code == Rule::TORN_WRITE && matches!(fault.facts, FaultKind::Note { .. })
+            fault.code == Code::TORN_WRITE && matches!(fault.facts, FaultKind::Note { .. })
         };
         let view = self.catcher.view()?;
         for place in faults.iter().filter(is_torn).filter_map(|fault| fault.place.as_ref()) {

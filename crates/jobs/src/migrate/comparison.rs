@@ -117,7 +117,7 @@ fn check_target(target: &dyn Store, groups: &[Group], options: &Options) -> Resu
     }
     // A very large term looks like one in the wrong byte order (R125), but the state is compared.
     let mut faults =
-        target.opening_faults().iter().filter(|fault| fault.code != Code::IMPOSSIBLE_STATE);
+        target.opening_findings().into_iter().filter(|fault| fault.code != Code::IMPOSSIBLE_STATE);
     if let Some(fault) = faults.find(|fault| fault.severity > Severity::Info) {
         return different(fault.to_string());
     }

@@ -4,7 +4,7 @@
 use std::ops::ControlFlow;
 
 use crate::migrate::{Error, Options, Source};
-use crate::model::{Fault, GroupId, IndexRange, LogIndex, LogState};
+use crate::model::{Finding, GroupId, IndexRange, LogIndex, LogState};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::with_hashicorp_keys;
 use crate::store::redb::described::{RecordedLayout, SCHEMA_NAME};
@@ -24,11 +24,11 @@ fn takes_rows(options: &Options) -> bool {
 }
 
 fn refusal(source: Source<'_>, what: String) -> StoreError {
-    let way_out = match source.store.format() {
+    let next_step = match source.store.format() {
         Format::FastLog => "keep the log in FastLog, or roll it back to redb",
         _ => "convert the log to fastlog, which stores the entries unchanged",
     };
-    StoreError::Refused { path: source.path.to_owned(), what, way_out: way_out.to_owned() }
+    StoreError::Refused { path: source.path.to_owned(), what, next_step: next_step.to_owned() }
 }
 
 /// Whether the target would get undecoded rows as the entries of another program.
@@ -107,7 +107,7 @@ impl LogSource for Decoded<'_> {
                         "entry {} is not encoded in raft-log, the codec that the layout specifies",
                         id.index
                     ),
-                    way_out: "keep the log in redb or FastLog".to_owned(),
+                    next_step: "keep the log in redb or FastLog".to_owned(),
                 }),
             }
         })))
@@ -133,8 +133,8 @@ impl Store for Decoded<'_> {
         self.0.store.files()
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        self.0.store.opening_faults()
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.0.store.opening_findings()
     }
 
     fn check(

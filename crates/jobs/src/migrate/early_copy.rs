@@ -27,7 +27,7 @@ use crate::migrate::copy::Copier;
 use crate::migrate::digest::BatchDigest;
 use crate::migrate::early_copy::progress::ShownAsCopying;
 use crate::migrate::group::Group;
-use crate::migrate::{LossKind, Task};
+use crate::migrate::{LossName, Task};
 use crate::model::{GroupId, IndexRange, LogState};
 use crate::store::target::Target;
 use crate::store::{EntryBatch, StoreError};
@@ -136,7 +136,7 @@ impl<'t> EarlyCopy<'t> {
         // If the plan leaves out the entries before a hole, its copy is smaller than the early one. It may
         // then succeed although the early copy has failed, for example on a full disk.
         let planned_copy_is_smaller =
-            groups.iter().any(|group| group.losses.contains_key(&LossKind::HOLE));
+            groups.iter().any(|group| group.losses.contains_key(&LossName::Hole));
         if let Some(error) = self.failure
             && !planned_copy_is_smaller
         {

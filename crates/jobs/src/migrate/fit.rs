@@ -1,7 +1,7 @@
 //! Decides which parts of a log the target can hold. Planning, copying and comparing all use this
 //! module, so that they agree.
 
-use crate::migrate::LossKind;
+use crate::migrate::LossName;
 use crate::model::{
     Candidate, EntryFields, EntryKind, EntryRef, FlatEntry, LogState, SharedBytes, StateFields,
     TimeForm, Vote,
@@ -46,26 +46,26 @@ impl Fit {
     }
 
     /// Calls `lose` for each part of `entry` that is lost.
-    pub(super) fn entry_losses(&self, entry: &EntryRef<'_>, mut lose: impl FnMut(LossKind)) {
+    pub(super) fn entry_losses(&self, entry: &EntryRef<'_>, mut lose: impl FnMut(LossName)) {
         let holds = &self.target.holds;
         // A target without terms loses none if it keeps the encoding, because a row that raftlog
         // cannot decode contains its term.
         if !holds.terms && !self.keeps_encoding {
-            lose(LossKind::TERM);
+            lose(LossName::Term);
         }
         if !holds.appended_at && entry.appended_at.instant().is_some() {
-            lose(LossKind::APPENDED_AT);
+            lose(LossName::AppendedAt);
         }
         if !holds.extensions && entry.extensions.is_some_and(|bytes| !bytes.is_empty()) {
-            lose(LossKind::EXTENSIONS);
+            lose(LossName::Extensions);
         }
         if !self.keeps_encoding && !entry.note.is_empty() {
-            lose(LossKind::UNKNOWN_FIELDS);
+            lose(LossName::UnknownFields);
         }
     }
 
     /// Calls `lose` for each kind of data in `state` that is lost, with the number of lost values.
-    pub(super) fn state_losses(&self, state: &LogState, mut lose: impl FnMut(LossKind, u64)) {
+    pub(super) fn state_losses(&self, state: &LogState, mut lose: impl FnMut(LossName, u64)) {
         let holds = &self.target.holds;
         let mut lose_if = |is_lost: bool, name| {
             if is_lost {
@@ -73,15 +73,15 @@ impl Fit {
             }
         };
         let has_marker = state.compacted.is_some() || state.snapshot.is_some();
-        lose_if(!holds.commit && state.hard.commit.is_some(), LossKind::COMMIT_INDEX);
-        lose_if(!holds.snapshot_marker && has_marker, LossKind::SNAPSHOT_MARKER);
+        lose_if(!holds.commit && state.hard.commit.is_some(), LossName::CommitIndex);
+        lose_if(!holds.snapshot_marker && has_marker, LossName::SnapshotMarker);
         let candidate = state.hard.vote.as_ref().and_then(|vote| vote.candidate.as_ref());
         let loses_candidate = candidate.is_some_and(|candidate| !self.holds_candidate(candidate));
-        lose_if(loses_candidate, LossKind::VOTE_CANDIDATE);
-        lose_if(!self.keeps_encoding && !state.note.is_empty(), LossKind::UNKNOWN_FIELDS);
+        lose_if(loses_candidate, LossName::VoteCandidate);
+        lose_if(!self.keeps_encoding && !state.note.is_empty(), LossName::UnknownFields);
         let lost_keys = state.stable.keys().filter(|key| !self.holds_key(key)).count();
         if lost_keys > 0 {
-            lose(LossKind::STABLE_KEYS, lost_keys as u64);
+            lose(LossName::StableKeys, lost_keys as u64);
         }
     }
 

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use crate::migrate::Options;
 use crate::model::{GroupId, LogState};
 use crate::store::open::{
-    create_sink, open, refuse_group, target_notes, target_profile, target_room,
+    OpenStore, create_sink, refuse_group, target_notes, target_profile, target_room,
 };
 use crate::store::target::Target;
-use crate::store::{LogSink, OpenOptions, Profile, RedbSchema, SpaceEstimator, Store, StoreError};
+use crate::store::{
+    LogSink, OpenOptions, Profile, RedbSchema, SpaceEstimator, Store, StoreError, unwatched,
+};
 use crate::vfs::{Clock, Fs};
 
 /// Creates and reopens a migration target. [`RealTargets`] implements this for real formats; tests
@@ -97,6 +99,6 @@ impl TargetMaker for RealTargets<'_> {
         let file_pattern = files.map(|files| files.pattern());
         let redb = RedbSchema { file_pattern, ..options.sink.redb.clone() };
         let open_options = OpenOptions { alone: true, redb, ..OpenOptions::default() };
-        Ok(open(self.fs, self.clock, partial, &open_options)?.store)
+        Ok(OpenStore::open(self.fs, self.clock, partial, &open_options, &mut unwatched)?.store)
     }
 }

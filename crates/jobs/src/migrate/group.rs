@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::fit::Fit;
-use crate::migrate::{GroupPlan, LossKind, Options};
+use crate::migrate::{GroupPlan, LossName, Options};
 use crate::model::{
     Code, EntryRef, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Severity, SnapshotNote,
 };
@@ -36,7 +36,7 @@ pub(super) struct Group {
     last_hole: Option<IndexRange>,
     pub(super) time_counts: AppendTimeCounts,
     /// How many values of each kind are lost.
-    pub(super) losses: BTreeMap<LossKind, u64>,
+    pub(super) losses: BTreeMap<LossName, u64>,
     /// Why the target cannot hold the group, even if all losses are accepted.
     pub(super) unfit_reason: Option<String>,
 }
@@ -68,11 +68,11 @@ impl Group {
         // counts as lost.
         let lacks_terms = !source.holds.terms && target.holds.terms;
         if lacks_terms && let Some(bounds) = state.bounds {
-            losses.insert(LossKind::TERM, bounds.count());
+            losses.insert(LossName::Term, bounds.count());
         }
         let loses_name = id.name().is_some() && !target.holds.many_groups;
         if loses_name {
-            losses.insert(LossKind::GROUPS, 1);
+            losses.insert(LossName::Groups, 1);
         }
         // The target's format may be able to store indexes (from `index_min`) that are lower than
         // any that its own program writes (from `index_usual_min`). That program would treat such
@@ -144,7 +144,7 @@ impl Group {
             return;
         };
         let dropped = std::mem::take(&mut self.written);
-        *self.losses.entry(LossKind::HOLE).or_default() += dropped.entries;
+        *self.losses.entry(LossName::Hole).or_default() += dropped.entries;
         // Any earlier reason concerned an entry before the hole, which is now dropped.
         self.unfit_reason = None;
         self.last_hole = Some(hole);
@@ -166,7 +166,7 @@ impl Group {
         written.payload_bytes = written.payload_bytes.saturating_add(run.payload_bytes);
         written.target_bytes = written.target_bytes.saturating_add(target_bytes);
         if !self.fit.keeps_kind(run.kind, run.kind_code) {
-            *self.losses.entry(LossKind::ENTRY_KIND).or_default() += count;
+            *self.losses.entry(LossName::EntryKind).or_default() += count;
         }
     }
 
@@ -274,7 +274,7 @@ impl Group {
         if !covers(snapshot, hole) {
             self.unfit_reason.get_or_insert_with(|| not_covered(hole));
         } else if state.snapshot_id().is_none_or(|snapshot| snapshot.index < hole.last()) {
-            *self.losses.entry(LossKind::SNAPSHOT_MARKER).or_default() += 1;
+            *self.losses.entry(LossName::SnapshotMarker).or_default() += 1;
         }
     }
 

@@ -7,7 +7,7 @@ use crate::event::Observer;
 use crate::migrate::{
     Error, Outcome, RealTargets, Request, Source, outcome_of, run, unmigrated_snapshots_note,
 };
-use crate::model::{Finding, GroupId, IndexRange, LogIndex, Rule};
+use crate::model::{Code, Finding, GroupId, IndexRange, LogIndex};
 use crate::store::servers::Advisor;
 use crate::store::target::Target;
 use crate::store::{
@@ -139,7 +139,7 @@ fn note_same_members(stores: &[(GroupId, Box<dyn Store>)], notes: &mut Notes) {
             if same_log.is_some() {
                 let found =
                     format!("{same_member} and have the same entries: one is a copy of the other");
-                notes.copies.push(Finding::note(Rule::STRAY_FILES, found));
+                notes.copies.push(Finding::note(Code::STRAY_FILES, found));
             } else {
                 notes.lines.push(format!(
                     "{same_member}, but perhaps of two clusters that were started in the same way"

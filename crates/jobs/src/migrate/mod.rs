@@ -39,7 +39,7 @@
 //!    takes a shared lock. The request fills in the settings that depend on the source, such as a
 //!    redb schema.
 //! 2. The check of the source decodes the entries on a second thread, and passes them on in batches
-//!    (`Store::examine_with_entries`). `early_copy.rs` writes these batches while the plan is made,
+//!    (`Store::check_with_entries`). `early_copy.rs` writes these batches while the plan is made,
 //!    and `copy.rs` reads whatever is still missing.
 //! 3. A sink (`LogSink`) writes the entries to `NAME.partial`. FastLog's sink writes through the
 //!    engine, so migration needs no separate encoder. A large FastLog or redb target is synced in
@@ -98,7 +98,7 @@ use crate::node::describe_group;
 use crate::store::embedded::{Forecast, Instructions};
 use crate::store::redb::described::LogLayout;
 use crate::store::target::Target;
-use crate::store::{Format, Input, Owner, Product, SinkOptions, Snapshots, Store, StoreError};
+use crate::store::{Format, Input, Owner, SinkOptions, Snapshots, Store, StoreError};
 use crate::vfs::Clock;
 
 pub use formats::RealTargets;
@@ -106,20 +106,17 @@ pub use formats::RealTargets;
 pub use formats::TargetMaker;
 #[doc(hidden)]
 pub use joined::Joined;
-pub use loss::LossKind;
+pub use loss::{LossName, NoSuchLoss};
 #[doc(hidden)]
 pub use node_files::{
     Destined, Occupant, OtherTablesHint, occupant, other_tables_hint, refuse_leftover_state,
 };
 pub use other_tables::OtherTables;
-#[doc(hidden)]
-pub use other_tables::run_with_other_tables;
 pub(crate) use other_tables::watched;
 pub use plan::{Compared, Copied, GroupPlan, Loss, Migration, Plan};
 #[doc(hidden)]
 pub use request::Listed;
 pub use request::Request;
-pub(crate) use resolve::server_of;
 #[doc(hidden)]
 pub use rollback::{groups_with_unproven_snapshot, rollback_gaps};
 
@@ -127,15 +124,10 @@ pub(crate) use rollback::is_refused_by_adapter;
 #[doc(hidden)]
 pub use unconfirmed::Unconfirmed;
 
-pub use crate::compat::losses::LossName;
-pub use crate::compat::losses::NoSuchLoss;
+/// The findings that an operator may accept: violations of Raft's invariants, and damage to a snapshot
+/// or a state machine. Damage to the log itself can never be accepted. `raftlog explain` describes each code.
 #[doc(hidden)]
-pub use crate::compat::migrate::*;
-
-/// The findings that an operator may accept: violations of Raft's invariants, and damaged snapshots
-/// (R109). Damage to the log itself can never be accepted. `raftlog explain` describes each code.
-#[doc(hidden)]
-pub const ACCEPTABLE: [Code; 8] = [
+pub const ACCEPTABLE: [Code; 9] = [
     Code::FALLING_TERM,
     Code::COMMIT_BEYOND_LOG,
     Code::LOW_TERM,
@@ -144,6 +136,7 @@ pub const ACCEPTABLE: [Code; 8] = [
     Code::BROKEN_SNAPSHOT,
     Code::MISSING_TERM,
     Code::STATE_MISMATCH,
+    Code::CHANGED_VALUE,
 ];
 
 /// What is migrated, and what the operator accepts.
@@ -164,8 +157,6 @@ pub struct Options {
     pub dry_run: bool,
     /// The form in which append times are written. `None` keeps the form of each time.
     pub time_form: Option<TimeForm>,
-    /// The program that owns the source, if it is known. It must be able to read the append times.
-    pub product: Option<Product>,
 }
 
 impl Options {
@@ -179,7 +170,6 @@ impl Options {
             accept: Vec::new(),
             dry_run: false,
             time_form: None,
-            product: None,
         }
     }
 
@@ -202,7 +192,8 @@ pub struct Source<'s> {
 }
 
 impl<'s> Source<'s> {
-    fn of(opened: Input<'s>) -> Source<'s> {
+    /// The source that is this opened store.
+    pub fn of(opened: Input<'s>) -> Source<'s> {
         Source { store: opened.store, path: &opened.description.store, snapshots: opened.snapshots }
     }
 
@@ -217,8 +208,7 @@ impl<'s> Source<'s> {
 }
 
 /// A one-line note that the snapshots next to a log are not migrated. `None` without snapshots.
-#[doc(hidden)]
-pub fn unmigrated_snapshots_note(snapshots: &Snapshots) -> Option<String> {
+pub(crate) fn unmigrated_snapshots_note(snapshots: &Snapshots) -> Option<String> {
     let newest = snapshots.list().first()?;
     let count = match snapshots.list().len() {
         1 => "1 snapshot stays".to_owned(),
@@ -406,7 +396,7 @@ impl<'t> Task<'t> {
         Task {
             source,
             options,
-            server: options.product.map(Owner::from),
+            server: None,
             maker,
             clock,
             rollback,

@@ -143,8 +143,9 @@ pub fn refuse_leftover_state(fs: &dyn Fs, path: &Path) -> Result<(), StoreError>
     Err(StoreError::Refused {
         path: path.to_owned(),
         what: "the file for the state machine already exists".to_owned(),
-        way_out: "if it is left from an earlier conversion, move it out of the directory. Specify \
+        next_step:
+            "if it is left from an earlier conversion, move it out of the directory. Specify \
             another path only if the new application opens its state machine there"
-            .to_owned(),
+                .to_owned(),
     })
 }

@@ -18,8 +18,7 @@ use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::migrate::comparison::{Verified, set_aside};
 use crate::migrate::publish::SplitFile;
 use crate::migrate::unread::refuse_doubts;
-use crate::migrate::{Error, Options, Outcome, Plan, Source, TargetMaker, Task, convert, rollback};
-use crate::store::embedded::Instructions;
+use crate::migrate::{Error, Outcome, Plan, Source, Task, convert, rollback};
 use crate::store::redb::other_tables::{
     Join, Keep, Progress, Split, StateFile, log_only, other_keys,
 };
@@ -67,24 +66,6 @@ impl SecondFile<'_> {
     pub(super) fn state_file(&self) -> Option<Arc<StateFile>> {
         if let SecondFile::From(_, file) = self { Some(Arc::clone(file)) } else { None }
     }
-}
-
-/// Like [`run`](crate::migrate::run), with a second file for the other tables. After a split, that
-/// file gets its name first, and is removed again if the log cannot get its name.
-///
-/// # Errors
-/// As `run`. The options must choose no group, and the format that [`OtherTables`] names.
-pub fn run_with_other_tables(
-    source: Source<'_>,
-    (target, other_tables): (Target, OtherTables<'_>),
-    options: &Options,
-    maker: &dyn TargetMaker,
-    clock: &dyn Clock,
-    observer: &mut dyn Observer,
-) -> Result<Outcome, Error> {
-    let second_file = other_tables.open(target.fs().as_ref(), clock, observer)?;
-    let rollback = Instructions { file: second_file.state_file(), ..options.instructions() };
-    Task::new(source, options, &rollback, maker, clock).run(target, Some(second_file), observer)
 }
 
 /// Copies a redb file with its other tables, if it has any.
@@ -341,11 +322,11 @@ pub(crate) fn watched<T>(
     Ok(done)
 }
 
-fn refused(path: &Path, what: &str, way_out: &str) -> Error {
+fn refused(path: &Path, what: &str, next_step: &str) -> Error {
     StoreError::Refused {
         path: path.to_owned(),
         what: what.to_owned(),
-        way_out: way_out.to_owned(),
+        next_step: next_step.to_owned(),
     }
     .into()
 }

@@ -10,10 +10,10 @@ use crate::migrate::group::Group;
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{
-    ACCEPTABLE, Error, Loss, LossKind, Migration, Options, Outcome, Plan, Source, Task,
+    ACCEPTABLE, Error, Loss, LossName, Migration, Options, Outcome, Plan, Source, Task,
     state_machine, unmigrated_snapshots_note, unread,
 };
-use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Rule, Severity};
+use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Severity};
 use crate::node::{EntryVisitor, Reader, describe_group};
 use crate::rules::Surroundings;
 use crate::store::embedded::{NodeRecord, adopt_empty_tables, fold_records, record_departure};
@@ -78,7 +78,7 @@ pub(super) fn plan<'t>(
 /// The losses that [`Group`] does not count: those of the whole store, and those with a reason.
 #[derive(Default)]
 struct StoreLosses {
-    counts: BTreeMap<LossKind, u64>,
+    counts: BTreeMap<LossName, u64>,
     /// The reason for the first explained loss that the operator has not accepted.
     objection: Option<String>,
 }
@@ -86,7 +86,7 @@ struct StoreLosses {
 impl StoreLosses {
     fn add(&mut self, loss: ExplainedLoss, options: &Options) {
         *self.counts.entry(loss.kind).or_default() += loss.count;
-        if self.objection.is_none() && !options.allow_loss.contains(&loss.kind.into()) {
+        if self.objection.is_none() && !options.allow_loss.contains(&loss.kind) {
             self.objection = Some(loss.reason);
         }
     }
@@ -237,7 +237,7 @@ impl<'p> Planner<'p> {
             groups.push(Group::new(id, state, store.profile(), (profile, space), options));
         }
         if rewriter.other_tables > 0 {
-            *losses.counts.entry(LossKind::OTHER_TABLES).or_default() += rewriter.other_tables;
+            *losses.counts.entry(LossName::OtherTables).or_default() += rewriter.other_tables;
         }
 
         let plan = empty_plan(task, target, space);
@@ -259,7 +259,7 @@ impl<'p> Planner<'p> {
     fn room_for_early_copy(&self, sharing: Option<&Sharing>, target: &Target) -> Option<u64> {
         let store = self.source.store;
         let errors =
-            store.opening_faults().iter().filter(|fault| fault.severity == Severity::Error);
+            store.opening_findings().into_iter().filter(|fault| fault.severity == Severity::Error);
         let is_refused = self.expects_refusal(errors.map(|fault| fault.code));
         if self.options.dry_run
             || is_refused
@@ -316,8 +316,8 @@ impl<'p> Planner<'p> {
             ));
         }
         let counted_losses = [
-            (SUPERSEDED_RECORDS, LossKind::SUPERSEDED_RECORDS),
-            (ENCRYPTED_PAYLOADS, LossKind::PAYLOADS),
+            (SUPERSEDED_RECORDS, LossName::SupersededRecords),
+            (ENCRYPTED_PAYLOADS, LossName::Payloads),
         ];
         for (key, name) in counted_losses {
             if let Some(&count) = counts.get(key)
@@ -349,7 +349,7 @@ impl<'p> Planner<'p> {
             // Such a log is copied only if the operator accepts the loss of the term, which answers
             // the warning about the missing term.
             self.findings.extend(reader.damage.findings.iter().cloned().map(|finding| {
-                if finding.code == Rule::MISSING_TERM {
+                if finding.code == Code::MISSING_TERM {
                     finding.as_severity(Severity::Info)
                 } else {
                     finding
@@ -365,7 +365,7 @@ impl<'p> Planner<'p> {
             .snapshots
             .findings
             .into_iter()
-            .filter(|fault| fault.code == Rule::BROKEN_SNAPSHOT);
+            .filter(|fault| fault.code == Code::BROKEN_SNAPSHOT);
         self.findings.extend(damaged_snapshots);
     }
 
@@ -437,10 +437,10 @@ impl<'p> Planner<'p> {
         }
         // Only a snapshot makes the entries before a hole dispensable.
         let refuses_hole = groups.iter().any(Group::is_refused_with_hole);
-        let loss = |(name, count): (LossKind, u64)| Loss {
-            name: name.into(),
+        let loss = |(name, count): (LossName, u64)| Loss {
+            name,
             count,
-            accepted: is_accepted_loss(name, options) && !(refuses_hole && name == LossKind::HOLE),
+            accepted: is_accepted_loss(name, options) && !(refuses_hole && name == LossName::Hole),
             meaning: name.meaning().to_owned(),
         };
         let is_accepted = |code: &Code| ACCEPTABLE.contains(code) && options.accept.contains(code);
@@ -466,8 +466,8 @@ fn append_time_counts(groups: &[Group]) -> AppendTimeCounts {
     counts.fold(AppendTimeCounts::default(), AppendTimeCounts::plus)
 }
 
-fn is_accepted_loss(loss: LossKind, options: &Options) -> bool {
-    loss.is_only_reported() || options.allow_loss.contains(&loss.into())
+fn is_accepted_loss(loss: LossName, options: &Options) -> bool {
+    loss.is_only_reported() || options.allow_loss.contains(&loss)
 }
 
 /// Whether the group, as far as it was read, does not fit the target or needs further consent.
@@ -483,7 +483,7 @@ fn is_refused(code: Code, options: &Options) -> bool {
     // store, but the other groups can still be migrated one by one.
     let lacks_group = code == Code::STRAY_FILES && options.group.is_none();
     let is_unaccepted = ACCEPTABLE.contains(&code) && !options.accept.contains(&code);
-    Rule::from(code).corrupts_log() || lacks_group || is_unaccepted
+    code.corrupts_log() || lacks_group || is_unaccepted
 }
 
 /// A complete plan, which may still be refused.

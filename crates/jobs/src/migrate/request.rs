@@ -15,7 +15,7 @@ use crate::migrate::{
     Unconfirmed, outcome_of, unnamed_group,
 };
 use crate::model::remedy::{Wording, facts_only};
-use crate::model::{Code, Durability, Finding, Findings, GroupId, Rule, Severity, TimeForm};
+use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
 use crate::node::advise;
 use crate::store::embedded::{Forecast, NamedKey, RollbackGap};
 use crate::store::redb::described::LogLayout;
@@ -198,11 +198,11 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Result<Listed, Error> {
         if let Some(what) = self.lacking_backend(opened.description) {
-            let way_out = "leave the log unchanged, or convert a copy of it".to_owned();
+            let next_step = "leave the log unchanged, or convert a copy of it".to_owned();
             return Err(StoreError::Refused {
                 path: opened.description.store.clone(),
                 what,
-                way_out,
+                next_step,
             }
             .into());
         }
@@ -297,7 +297,7 @@ impl Request {
     pub fn is_replacement(&self, source: &Recognised, findings: &Findings) -> bool {
         let changes_times = self.time_form.is_some() && source.data_dir.is_some();
         let removes_fault =
-            || findings.iter().any(|finding| source.format.is_cured_by_copy(finding.code.into()));
+            || findings.iter().any(|finding| source.format.is_cured_by_copy(finding.code));
         let is_unreadable = source.server().and_then(|server| server.reads(self.to)) == Some(false);
         self.to == source.format && !is_unreadable && (changes_times || removes_fault())
     }
@@ -305,7 +305,7 @@ impl Request {
     /// Whether `findings` has a warning or an error that was not accepted.
     pub fn has_warning(&self, findings: &Findings) -> bool {
         findings.iter().any(|finding| {
-            finding.severity > Severity::Info && !self.accept.contains(&finding.code.into())
+            finding.severity > Severity::Info && !self.accept.contains(&finding.code)
         })
     }
 
@@ -339,7 +339,6 @@ impl Request {
             accept: self.accept.clone(),
             dry_run: self.dry_run,
             time_form: self.time_form,
-            product: None,
         }
     }
 
@@ -349,7 +348,7 @@ impl Request {
         if self.to_redb_schema.is_some() {
             return self.to_redb_schema.clone();
         }
-        if is_from_redb || LogLayout::is_in(&self.redb) {
+        if is_from_redb {
             return None;
         }
         self.redb.schema.clone()
@@ -413,5 +412,5 @@ impl Request {
 /// such finding, only the accepted loss.
 fn reports_missing_term(outcome: &Outcome) -> bool {
     let loses_term = outcome.migration.plan.losses.iter().any(|loss| loss.name == LossName::Term);
-    loses_term || outcome.findings.with_code(Rule::MISSING_TERM) > 0
+    loses_term || outcome.findings.with_code(Code::MISSING_TERM) > 0
 }

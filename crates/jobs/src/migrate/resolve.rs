@@ -7,7 +7,7 @@ use crate::migrate::{
     Error, Options, OtherTables, RealTargets, Request, Source, Unconfirmed, rollback,
 };
 use crate::model::{GroupId, TimeForm};
-use crate::store::embedded::{Forecast, Instructions, WayBack};
+use crate::store::embedded::{Forecast, Instructions, Rollback};
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::redb::origin;
 use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
@@ -105,7 +105,7 @@ fn sink_options(
                 ..SinkOptions::default()
             };
             let tables_only = Instructions { is_outline: true, ..rollback.clone() };
-            let as_redb = WayBack::new(store, &given).following(tables_only);
+            let as_redb = Rollback::new(store, &given).following(tables_only);
             as_redb.refuse_unknown_tables(group)?;
             // Rows that are copied as bytes keep the schema of their origin.
             if schema.is_some() && as_redb.is_in_bytes() {

@@ -16,9 +16,9 @@ mod node;
 use std::path::Path;
 
 use crate::migrate::{LossName, Options, Request, Source, layout_file};
-use crate::model::{Finding, GroupId, Rule, Severity};
+use crate::model::{Code, Finding, GroupId, Severity};
 use crate::node::describe_groups;
-use crate::store::embedded::{Forecast, Instructions, USE_IMPORT_FROM, WayBack, stores_no_marks};
+use crate::store::embedded::{Forecast, Instructions, Rollback, USE_IMPORT_FROM, stores_no_marks};
 use crate::store::open::app_files::{newer_votes_in, take_newer_vote};
 use crate::store::redb::described::LogLayout;
 use crate::store::redb::other_tables::LogView;
@@ -39,11 +39,11 @@ pub(super) fn view<'s>(
     source: Source<'s>,
     options: &'s Options,
     instructions: &Instructions,
-) -> Option<WayBack<'s>> {
+) -> Option<Rollback<'s>> {
     if !is_rollback(source, options.to) {
         return None;
     }
-    Some(WayBack::new(source.store, &options.sink).following(instructions.clone()))
+    Some(Rollback::new(source.store, &options.sink).following(instructions.clone()))
 }
 
 /// The FastLog with the votes in the merged file at `path`, for an application that has continued to vote in
@@ -202,7 +202,7 @@ pub(super) fn warning_about_snapshots(
          its data. If data is missing, run the application on that FastLog once, and repeat the rollback",
         describe_groups(&groups)
     );
-    Ok(Some(Finding::note(Rule::STATE_MISMATCH, found).as_severity(Severity::Warning)))
+    Ok(Some(Finding::note(Code::STATE_MISMATCH, found).as_severity(Severity::Warning)))
 }
 
 /// The first group that is copied. Its layout applies to all groups, because they share one file.
@@ -211,6 +211,6 @@ fn first_group(request: &Request, source: Source<'_>) -> Result<Option<GroupId>,
     Ok(request.group.clone().or(groups.into_iter().next()))
 }
 
-fn refusal(source: Source<'_>, what: String, way_out: &str) -> StoreError {
-    StoreError::Refused { path: source.path.to_owned(), what, way_out: way_out.to_owned() }
+fn refusal(source: Source<'_>, what: String, next_step: &str) -> StoreError {
+    StoreError::Refused { path: source.path.to_owned(), what, next_step: next_step.to_owned() }
 }

@@ -3,7 +3,7 @@
 
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
-use crate::migrate::{LossKind, Options, Source};
+use crate::migrate::{LossName, Options, Source};
 use crate::model::{GroupId, LogState};
 use crate::store::embedded::TABLES_FILE;
 use crate::store::redb::other_tables::{
@@ -43,7 +43,7 @@ pub(super) fn loss(
             (name, format!("{} {reason}", path.display()))
         }
         _ if options.to == Format::Redb && source.format() == Format::FastLog => {
-            (LossKind::STATE_MACHINE, why_missing(state)?)
+            (LossName::StateMachine, why_missing(state)?)
         }
         _ => return None,
     };
@@ -69,7 +69,7 @@ pub(super) fn loss_without_groups(
     let has_been_on_redb = fs.metadata(&source.path.join(TABLES_FILE)).is_ok();
     let reason = "the log has no group, so it does not record whether the state machine was moved to a \
         separate file";
-    has_been_on_redb.then(|| ExplainedLoss::once(LossKind::STATE_MACHINE, reason.to_owned()))
+    has_been_on_redb.then(|| ExplainedLoss::once(LossName::StateMachine, reason.to_owned()))
 }
 
 fn why_missing(state: &LogState) -> Option<String> {
@@ -90,7 +90,7 @@ fn why_missing(state: &LogState) -> Option<String> {
     }
 }
 
-fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossKind, String)> {
+fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossName, String)> {
     let before_first = state.bounds.and_then(|bounds| bounds.first().previous());
     let purged = state.compacted.map(|id| id.index).or(before_first);
     let Some(in_file) = join.applied(group) else {
@@ -102,7 +102,7 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
                 "does not hold the state machine that was moved out of the log's file, and the log \
                  is purged up to {purged}"
             );
-            return Some((LossKind::STATE_MACHINE, reason));
+            return Some((LossName::StateMachine, reason));
         }
         // If the joined keys still make a claim, it comes from the log.
         let needs_confirming = match whereabouts(state) {
@@ -118,7 +118,7 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
             "may not be this node's state machine: it records no applied entry, but in the log {}",
             describe(&claim)
         );
-        return Some((LossKind::STATE_MACHINE, reason));
+        return Some((LossName::StateMachine, reason));
     };
     let purged = purged?;
     let mut reached = in_file.index?;
@@ -131,7 +131,7 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
     if reached >= purged {
         return None;
     }
-    Some((LossKind::STALE_STATE_MACHINE, in_file.behind(purged)))
+    Some((LossName::StaleStateMachine, in_file.behind(purged)))
 }
 
 fn describe(Applied { key, index, .. }: &Applied) -> String {

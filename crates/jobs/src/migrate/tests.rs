@@ -18,7 +18,7 @@ use std::sync::{Arc, LazyLock, Mutex};
 use super::*;
 use crate::event::{Event, Phase, Unobserved};
 use crate::model::{
-    Candidate, Entry, EntryKind, Fault, FaultKind, HardState, LogId, LogIndex, LogState,
+    Candidate, Entry, EntryKind, FaultKind, Finding, HardState, LogId, LogIndex, LogState,
     SharedBytes, SnapshotNote, StableValue, Term, Vote,
 };
 use crate::store::memory::{EVERYTHING, MemoryStore, entry, located, place};
@@ -245,9 +245,9 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
     test.options.allow_loss = LossName::ALL.to_vec();
     let damaged = |code, at: Option<usize>| {
         let mut store = sound_log();
-        let fault = Fault::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(3));
+        let fault = Finding::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(3));
         match at {
-            None => store.checked.faults.push(fault),
+            None => store.checked.findings.push(fault),
             Some(at) => store.group(&GroupId::Unnamed).1[at] = Err(Box::new(fault)),
         }
         store
@@ -258,7 +258,7 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
         [(Code::DAMAGED_DATABASE, None), (Code::DAMAGE, None), (Code::UNDECODABLE, Some(1))]
     {
         match test.run(&damaged(code, at)) {
-            Err(Error::Findings { outcome }) => assert_eq!(outcome.findings.count(code), 1),
+            Err(Error::Findings { outcome }) => assert_eq!(outcome.findings.with_code(code), 1),
             other => panic!("{code} does not stop: {other:?}"),
         }
         assert_eq!(test.files_except_source(), [""; 0], "after {code}");
@@ -266,7 +266,7 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
     // A torn write at the end of a log is not damage.
     let outcome =
         test.run(&damaged(Code::TORN_WRITE, None)).expect("an incomplete write stops nothing");
-    assert_eq!(outcome.findings.count(Code::TORN_WRITE), 1);
+    assert_eq!(outcome.findings.with_code(Code::TORN_WRITE), 1);
 }
 
 #[test]
@@ -459,7 +459,7 @@ fn if_the_target_cannot_hold_a_hole_the_hole_is_reported_before_anything_is_writ
          holes"
     );
     assert_eq!(test.files_except_source(), [""; 0]);
-    assert_eq!(outcome.findings.count(Code::HOLE), 1, "reported once");
+    assert_eq!(outcome.findings.with_code(Code::HOLE), 1, "reported once");
 
     let state = log_with_hole.unnamed_state();
     state.compacted = Some(LogId { index: LogIndex(4), term: Term(1) });

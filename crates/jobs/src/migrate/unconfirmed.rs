@@ -79,7 +79,8 @@ pub(super) fn unconfirmed(
                     what: format!(
                         "the application could not read the result: its imported store {what}"
                     ),
-                    way_out: "let the application write its own store, with `export_to`".to_owned(),
+                    next_step: "let the application write its own store, with `export_to`"
+                        .to_owned(),
                 });
             }
             // A layout gives the HardState of raft-rs a second role, for its commit index.

@@ -5,22 +5,22 @@ use std::ops::ControlFlow;
 use crate::migrate::decoded::refuse_rows;
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
-use crate::migrate::{Error, LossKind, Options, Source};
+use crate::migrate::{Error, LossName, Options, Source};
 use crate::model::{Code, LogState, Severity};
 use crate::store::redb::described::{Obstacle, obstacles};
 use crate::store::{Format, Level, Store, StoreError};
 
 fn refusal(source: Source<'_>, what: String) -> Error {
-    let way_out =
+    let next_step =
         "print the layout, check it against the application's source, and open the log with it"
             .to_owned();
-    StoreError::Refused { path: source.path.to_owned(), what, way_out }.into()
+    StoreError::Refused { path: source.path.to_owned(), what, next_step }.into()
 }
 
 /// Refuses a source whose layout is a guess, or does not fit it, or leaves rows that the target cannot use.
 pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(), Error> {
     let mut unread = source.store.unread();
-    if options.allow_loss.contains(&LossKind::TERM.into()) {
+    if options.allow_loss.contains(&LossName::Term) {
         unread.misfits.retain(|misfit| !unread.misfits_of_vote.contains(misfit));
         unread.guesses.retain(|guess| unread.absent_vote.as_ref() != Some(guess));
     }
@@ -43,7 +43,7 @@ pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(),
 /// Whether the groups that are copied have damage that no layout could explain.
 fn has_damaged_pages(store: &dyn Store, options: &Options) -> Result<bool, StoreError> {
     let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(()))?;
-    Ok(checked.faults.iter().any(|fault| {
+    Ok(checked.findings.iter().any(|fault| {
         let is_copied = options.group.is_none() || fault.group == options.group;
         is_copied && fault.code == Code::DAMAGED_DATABASE && fault.severity == Severity::Error
     }))
@@ -66,14 +66,14 @@ pub(super) fn lost_vote(
         return None;
     }
     if unread.places_of_vote.is_empty() {
-        return unread.absent_vote.map(|reason| ExplainedLoss::once(LossKind::TERM, reason));
+        return unread.absent_vote.map(|reason| ExplainedLoss::once(LossName::Term, reason));
     }
     let reason = format!(
         "raftlog has not read the term or the vote, and a node without them can vote twice; they \
          may be in: {}",
         unread.places_words()
     );
-    Some(ExplainedLoss { kind: LossKind::TERM, count: unread.places_of_vote.len() as u64, reason })
+    Some(ExplainedLoss { kind: LossName::Term, count: unread.places_of_vote.len() as u64, reason })
 }
 
 /// What the tables of a layout cannot hold of a group that is rolled back.
@@ -88,10 +88,10 @@ pub(super) fn loss_of(obstacle: Obstacle) -> ExplainedLoss {
                 "the application has set stable keys whose names do not have the form TABLE/KEY with \
                  a table of its layout, such as \"{first}\""
             );
-            ExplainedLoss { kind: LossKind::STABLE_KEYS, count, reason }
+            ExplainedLoss { kind: LossName::StableKeys, count, reason }
         }
         Obstacle::OldCommit(why) => ExplainedLoss::once(
-            LossKind::COMMIT_INDEX,
+            LossName::CommitIndex,
             format!(
                 "the application would not find the current commit \
                 index: {why}"
@@ -101,8 +101,8 @@ pub(super) fn loss_of(obstacle: Obstacle) -> ExplainedLoss {
             let reason = "entries were purged, but no record of the layout has `purged` or \
                 `snapshot`. Without a record of the purge, the program may refuse to start, or \
                 treat its log as damaged";
-            ExplainedLoss::once(LossKind::SNAPSHOT_MARKER, reason.to_owned())
+            ExplainedLoss::once(LossName::SnapshotMarker, reason.to_owned())
         }
-        Obstacle::OldSnapshot(reason) => ExplainedLoss::once(LossKind::STALE_STATE_MACHINE, reason),
+        Obstacle::OldSnapshot(reason) => ExplainedLoss::once(LossName::StaleStateMachine, reason),
     }
 }

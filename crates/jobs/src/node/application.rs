@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{EntryKind, IndexRange, Order};
+use crate::model::{EntryKind, IndexRange};
 use crate::node::election::Given;
 use crate::node::{Log, Membership, NodeState};
 use crate::store::embedded::{EntryForm, Marks, recorded_node_id};
@@ -100,7 +100,7 @@ pub(super) fn current_membership(nodes: &[Given<'_>]) -> Option<Membership> {
     let mut later = Vec::from_iter(
         nodes.iter().filter(|given| has_no_change(given)).filter_map(|given| given.log),
     );
-    later.order_by_key(|log| log.recency());
+    later.sort_by_key(|log| log.recency());
     for log in later {
         let (Some(first), Some((term, index))) = (log.first, reached) else { continue };
         let follows = Some(first.index) <= index.next()

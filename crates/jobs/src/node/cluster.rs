@@ -40,7 +40,7 @@ pub struct Cluster {
 
 /// Why a node cannot lead, no matter who votes for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Hindrance {
+pub(crate) enum Hindrance {
     /// The server does not start on the node's files, or cannot append to the log.
     Fault(String),
     /// A `peers.json` will give the node a different membership from the other nodes.
@@ -67,7 +67,7 @@ pub enum Hindrance {
 
 impl Cluster {
     /// The cluster of these nodes.
-    pub fn of_nodes<'n>(
+    pub(crate) fn of_nodes<'n>(
         nodes: impl IntoIterator<Item = &'n NodeState>,
         group: &GroupId,
     ) -> Cluster {
@@ -170,12 +170,12 @@ impl Cluster {
     }
 
     /// Number of voters in the newest membership, if one is known.
-    pub fn voter_count(&self) -> Option<usize> {
+    pub(crate) fn voter_count(&self) -> Option<usize> {
         self.voter_count
     }
 
     /// A node's member id, possibly only guessed from the name of its directory.
-    pub fn likely_id(&self, node: usize) -> Option<&str> {
+    pub(crate) fn likely_id(&self, node: usize) -> Option<&str> {
         self.nodes.get(node)?.likely_id.as_deref()
     }
 
@@ -185,7 +185,7 @@ impl Cluster {
     }
 
     /// Whether a node votes. If its id is not known, every member that it could be must be a voter.
-    pub fn is_voter(&self, node: usize) -> bool {
+    pub(crate) fn is_voter(&self, node: usize) -> bool {
         let is_voter = |id: &str| {
             let voters = self.voter_sets();
             voters.is_empty() || voters.iter().any(|set| set.contains(id))
@@ -218,7 +218,7 @@ impl Cluster {
     }
 
     /// The index of the newest membership, if that membership does not include the node.
-    pub fn not_member_since(&self, node: usize) -> Option<LogIndex> {
+    pub(crate) fn not_member_since(&self, node: usize) -> Option<LogIndex> {
         let (id, membership) = (self.certain_id(node)?, self.membership.as_ref()?);
         let is_member = membership.servers.iter().any(|server| server.id == id);
         let is_new = self.is_application && self.recency(node).is_none();
@@ -285,24 +285,24 @@ impl Cluster {
 
     /// Number of servers from which a majority is computed: the number of voters in the newest
     /// membership, or the number of voters among the given nodes if that is larger.
-    pub fn server_count(&self) -> usize {
+    pub(crate) fn server_count(&self) -> usize {
         self.voter_count().unwrap_or_default().max(self.given_voter_count())
     }
 
     /// A lower bound on the number of voters among the given nodes.
-    pub fn given_voter_count(&self) -> usize {
+    pub(crate) fn given_voter_count(&self) -> usize {
         self.given_voter_count
     }
 
     /// The fewest servers that can elect a leader and commit an entry.
-    pub fn majority_size(&self) -> usize {
+    pub(crate) fn majority_size(&self) -> usize {
         let joint = self.membership.as_ref().and_then(Membership::joint_majority);
         joint.unwrap_or(self.server_count() / 2 + 1)
     }
 
     /// Whether the nodes that `is_counted` selects are a majority by themselves, whichever members
     /// the unidentified nodes are.
-    pub fn is_majority(&self, is_counted: impl Fn(usize) -> bool) -> bool {
+    pub(crate) fn is_majority(&self, is_counted: impl Fn(usize) -> bool) -> bool {
         let doubtful = self.count_doubtful_voters(&is_counted);
         self.reaches_majority(&is_counted, doubtful, &|set| {
             self.unidentified_voters_outside(set) + self.hidden_nonvoters
@@ -311,7 +311,7 @@ impl Cluster {
 
     /// Whether the nodes that `is_counted` selects could be a majority together with servers that
     /// were not given.
-    pub fn can_be_majority(&self, is_counted: impl Fn(usize) -> bool) -> bool {
+    pub(crate) fn can_be_majority(&self, is_counted: impl Fn(usize) -> bool) -> bool {
         let absent = self.server_count().saturating_sub(self.given_voter_count());
         self.reaches_majority(&is_counted, self.count_doubtful(&is_counted) + absent, &|_| 0)
     }
@@ -353,13 +353,13 @@ impl Cluster {
     }
 
     /// The highest index that some node proves to be committed.
-    pub fn committed(&self) -> Option<LogIndex> {
+    pub(crate) fn committed(&self) -> Option<LogIndex> {
         self.nodes.iter().filter_map(|node| node.committed).max()
     }
 
     /// Whether the given nodes are a majority of the members in their logs, and can start. If so,
     /// the cluster can continue once every `peers.json` is removed.
-    pub fn can_go_on_without_peers_json(&self) -> bool {
+    pub(crate) fn can_go_on_without_peers_json(&self) -> bool {
         let can_start = |node: &ElectionFacts| !matches!(node.obstacle, Some(Hindrance::Fault(_)));
         let is_usable = |node: &&ElectionFacts| can_start(node) && node.recency.is_some();
         !self.is_replaced && self.is_majority(|at| self.nodes.get(at).filter(is_usable).is_some())
@@ -367,7 +367,7 @@ impl Cluster {
 
     /// Why a node cannot lead, even if all others vote for it. A node that lost its vote leads only
     /// if no other node can.
-    pub fn hindrance(&self, node: usize) -> Option<Hindrance> {
+    pub(crate) fn hindrance(&self, node: usize) -> Option<Hindrance> {
         let lost_vote = || self.nodes.get(node)?.term_of_lost_vote.map(Hindrance::LostVote);
         self.hindrance_except_lost_vote(node).or_else(lost_vote)
     }
@@ -407,7 +407,7 @@ impl Cluster {
     /// voter if its log is empty or its files are an old copy, because it has forgotten what it had
     /// acknowledged. Nodes that lost only their vote do count, but only if no leader can be elected
     /// without them.
-    pub fn may_lead(&self, node: usize) -> bool {
+    pub(crate) fn may_lead(&self, node: usize) -> bool {
         let knows_vote =
             |at: usize| self.nodes.get(at).is_some_and(|it| it.term_of_lost_vote.is_none());
         // In the first round, nodes that lost their vote take no part. If no node can win, they may
@@ -443,7 +443,7 @@ impl Cluster {
     /// stored vote, being a voter, and the most recent log. The most recent log is preferred
     /// because the leader that wrote its last entry had every entry that was committed in earlier
     /// terms.
-    pub fn most_complete(&self, lacks: impl Fn(usize) -> u64) -> Vec<usize> {
+    pub(crate) fn most_complete(&self, lacks: impl Fn(usize) -> u64) -> Vec<usize> {
         let order = |(at, node): &(usize, &ElectionFacts)| {
             let is_sound = !node.is_damaged && node.gaps.is_empty();
             let can_start = node.obstacle.is_none();

@@ -3,7 +3,7 @@
 //! hashicorp/raft cluster, and the server reads it at its next start.
 
 use crate::model::remedy::{Precaution, Rejoin, Remedy};
-use crate::model::{FaultKind, Finding, GroupId, Rule, Server, Severity};
+use crate::model::{Code, FaultKind, Finding, GroupId, Server, Severity};
 use crate::node::identity::{candidate_name, has_hex_ids, is_vote_for};
 use crate::node::{Evidence, Identity, Log, Membership, NodeState, Recovery};
 use crate::store::Snapshots;
@@ -47,7 +47,7 @@ fn one_of(servers: &[Server]) -> String {
 /// A finding with the code R110 (problems with the membership).
 fn membership_fault(message: String, expected: String, found: &str) -> Finding {
     let kind = FaultKind::Broken { message, expected, found: Some(found.to_owned()) };
-    Finding::new(Rule::DOUBTFUL_MEMBERS, kind)
+    Finding::new(Code::DOUBTFUL_MEMBERS, kind)
 }
 
 impl NodeState {
@@ -121,7 +121,7 @@ fn empty_log(node: &NodeState, log: &Log) -> Option<Finding> {
     let snapshot = log.state.snapshot.as_ref().filter(|_| node.began_empty_log(log))?;
     // An R117 error can mean that the server keeps its log somewhere else.
     let is_misplaced_log =
-        |fault: &Finding| (fault.code, fault.severity) == (Rule::STRAY_FILES, Severity::Error);
+        |fault: &Finding| (fault.code, fault.severity) == (Code::STRAY_FILES, Severity::Error);
     let remedy = match node.damage.iter().any(is_misplaced_log) {
         true => Remedy::FindLog,
         false => Remedy::Rejoin(Rejoin::new(None, &node.other_logs)),
@@ -133,7 +133,7 @@ fn empty_log(node: &NodeState, log: &Log) -> Option<Finding> {
     );
     let expected = format!("at least {}", snapshot.term);
     let kind = FaultKind::Broken { message, expected, found: None };
-    let fault = Finding::new(Rule::MISSING_TERM, kind).at_term(snapshot.term);
+    let fault = Finding::new(Code::MISSING_TERM, kind).at_term(snapshot.term);
     log.state.hard.term.is_none().then(|| {
         fault
             .with_precaution(Precaution::StayStopped { server: "it", harm: "" })

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decode::same_servers;
-use crate::model::{GroupId, HardState, IndexRange, LogId, LogIndex, Order, Rule, Server, Term};
+use crate::model::{Code, GroupId, HardState, IndexRange, LogId, LogIndex, Server, Term};
 use crate::node::identity::{has_hex_ids, is_vote_for, member_id};
 use crate::node::{Evidence, Hindrance, Log, Membership, NodeState, Recovery};
 
@@ -322,7 +322,7 @@ impl<'e> Electorate<'e> {
     fn obstacle(&self, given: Given<'_>) -> Option<Hindrance> {
         // These follow from an empty log, which is reported as [`Hindrance::Empty`].
         let is_about_empty_log =
-            |code| matches!(code, Rule::LOW_TERM | Rule::MISSING_TERM) && given.began_empty_log();
+            |code| matches!(code, Code::LOW_TERM | Code::MISSING_TERM) && given.began_empty_log();
         if let Some(finding) =
             given.node.obstacle(self.group).filter(|it| !is_about_empty_log(it.code))
         {
@@ -360,7 +360,7 @@ fn non_voters<'n>(
 ) -> BTreeMap<String, NonVoter> {
     let of_log = |log: &'n Log| log.founders.iter().chain(&log.earlier).chain(&log.membership);
     let mut memberships: Vec<&Membership> = logs.flat_map(of_log).collect();
-    memberships.order_by_key(|membership| (membership.since.term, membership.since.index));
+    memberships.sort_by_key(|membership| (membership.since.term, membership.since.index));
     let mut servers: BTreeMap<&str, Option<NonVoter>> = BTreeMap::new();
     for membership in memberships.into_iter().chain([newest]) {
         let LogId { index, term } = membership.since;

@@ -4,7 +4,7 @@
 use crate::decode::{self, MembershipPayload};
 use crate::event::{EntryCount, Meter, Observer};
 use crate::model::{
-    Code, Entry, EntryHead, EntryKind, Fault, Findings, GroupId, HeadRun, IndexRange, LogIndex,
+    Code, Entry, EntryHead, EntryKind, Finding, Findings, GroupId, HeadRun, IndexRange, LogIndex,
     LogState, Memberships, Place,
 };
 use crate::node::HeadVisitor;
@@ -206,7 +206,7 @@ impl Pass<'_> {
             }
             Err(error) => {
                 let fault = self.report_unreadable(error)?;
-                self.log.add_damage(&fault.into());
+                self.log.add_damage(&fault);
                 Ok(())
             }
         };
@@ -264,7 +264,7 @@ impl Pass<'_> {
     }
 
     /// Reports an unreadable entry as damage, and returns the fault.
-    fn report_unreadable(&mut self, error: StoreError) -> Result<Fault, StoreError> {
+    fn report_unreadable(&mut self, error: StoreError) -> Result<Finding, StoreError> {
         self.checker.skip_unreadable();
         let fault = fault_if_damage(error)?;
         self.damage.add(fault.clone());

@@ -46,7 +46,7 @@ impl Identity {
     }
 
     /// Whether files or a vote prove the identity.
-    pub fn is_proven(&self) -> bool {
+    pub(crate) fn is_proven(&self) -> bool {
         matches!(self.evidence, Evidence::Files | Evidence::Vote)
     }
 }

@@ -1,21 +1,21 @@
 //! Tells the errors that rest on raftlog's reading of an application's rows from those that are certain.
 
-use crate::model::{Finding, Rule};
+use crate::model::{Code, Finding};
 use crate::node::NodeState;
 use crate::store::embedded::is_interpreted;
 
 /// The rules about what rows mean. The others are about checksums, files and the state machine.
-const ABOUT_ROWS: [Rule; 10] = [
-    Rule::HOLE,
-    Rule::FALLING_TERM,
-    Rule::COMMIT_BEYOND_LOG,
-    Rule::LOW_TERM,
-    Rule::GAP_AFTER_SNAPSHOT,
-    Rule::TERM_MISMATCH,
-    Rule::MISSING_TERM,
-    Rule::WRONG_INDEX,
-    Rule::UNDECODABLE,
-    Rule::IMPOSSIBLE_STATE,
+const ABOUT_ROWS: [Code; 10] = [
+    Code::HOLE,
+    Code::FALLING_TERM,
+    Code::COMMIT_BEYOND_LOG,
+    Code::LOW_TERM,
+    Code::GAP_AFTER_SNAPSHOT,
+    Code::TERM_MISMATCH,
+    Code::MISSING_TERM,
+    Code::WRONG_INDEX,
+    Code::UNDECODABLE,
+    Code::IMPOSSIBLE_STATE,
 ];
 
 /// Whether `finding` is about what rows mean, which is an interpretation in an application's log.

@@ -3,8 +3,7 @@
 use std::cmp::Reverse;
 
 use crate::model::{
-    EntryHead, EntryKind, Finding, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Order,
-    Rule,
+    Code, EntryHead, EntryKind, Finding, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState,
 };
 use crate::node::membership::{MembershipEntries, full_membership, membership_of_snapshot};
 use crate::node::{Log, Membership};
@@ -73,7 +72,7 @@ impl LogReader {
     pub fn add_damage(&mut self, fault: &Finding) {
         self.is_damaged = true;
         let next = self.highest_index.and_then(LogIndex::next);
-        if fault.code == Rule::UNDECODABLE && fault.index.is_some() && fault.index == next {
+        if fault.code == Code::UNDECODABLE && fault.index.is_some() && fault.index == next {
             self.highest_index = fault.index;
         }
     }
@@ -132,7 +131,7 @@ impl LogReader {
             let last_missing = after_log.or(covered_holes.next_back().map(|hole| hole.last()));
             memberships.retain(|membership| Some(membership.since.index) >= last_missing);
         }
-        memberships.order_by_key(|membership| Reverse(membership.since.index));
+        memberships.sort_by_key(|membership| Reverse(membership.since.index));
         let mut memberships = memberships.into_iter();
         let founders = match self.first {
             Some((id, EntryKind::Configuration)) if id.index.0 <= 1 => {

@@ -29,13 +29,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::Observer;
-use crate::model::{EntryHead, Finding, Findings, GroupId, Rule, Server, Severity};
+use crate::model::{Code, EntryHead, Finding, Findings, GroupId, Server, Severity};
 use crate::store::servers::{Advisor, owner_of_keys};
 use crate::store::{Input, Level, Owner, StateMark, StoreError};
 use reader::Purpose;
 
 pub use crate::store::servers::{Log, Membership};
-pub use cluster::{Cluster, Hindrance};
+pub use cluster::Cluster;
+pub(crate) use cluster::Hindrance;
 pub(crate) use entries::EntryVisitor;
 pub use identity::{Evidence, Identity};
 pub(crate) use interpretation::is_about_rows;
@@ -48,9 +49,6 @@ pub(crate) use snapshots::{changed_values, check_snapshots};
 pub(crate) use start::LOST_ID;
 pub(crate) use state_end::StateEnd;
 pub(crate) use terms::Terms;
-
-#[doc(hidden)]
-pub use crate::compat::node::*;
 
 /// Formats a group for an error message: `group "a"` or `unnamed group`.
 pub(crate) fn describe_group(group: &GroupId) -> String {
@@ -102,9 +100,9 @@ pub struct NodeState {
     /// the data directory, data that the server cannot read, and notes.
     pub broken: Findings,
     /// The codes of the findings for which its server does not start, or not with all its data.
-    pub(crate) against_start: BTreeSet<Rule>,
+    pub(crate) against_start: BTreeSet<Code>,
     /// The codes of the errors in spite of which it starts.
-    pub(crate) starts_despite: BTreeSet<Rule>,
+    pub(crate) starts_despite: BTreeSet<Code>,
 }
 
 /// What a comparison needs of the stable keys. A summary has this instead of the keys.
@@ -224,13 +222,13 @@ impl NodeState {
     /// The last chunk at which a start with a `peers.json` would crash. A summary has this finding too.
     pub(crate) fn unreplayable_chunk(&self) -> Option<crate::model::LogIndex> {
         let is_note = |finding: &&Finding| {
-            finding.code == Rule::HARMFUL_START && finding.severity == Severity::Info
+            finding.code == Code::HARMFUL_START && finding.severity == Severity::Info
         };
         self.broken.iter().filter(is_note).find_map(|finding| finding.index)
     }
 
     /// The log of `group`.
-    pub fn log(&self, group: &GroupId) -> Option<&Log> {
+    pub(crate) fn log(&self, group: &GroupId) -> Option<&Log> {
         self.logs.get(self.logs.binary_search_by(|log| log.group.cmp(group)).ok()?)
     }
 

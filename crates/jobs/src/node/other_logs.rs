@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
-use crate::model::{Finding, Rule, Severity};
+use crate::model::{Code, Finding, Severity};
 use crate::store::journal::{self, Recorded, Status};
 use crate::store::open::{format_of_remains, interrupted_import, recognise};
 use crate::store::{Format, Found, OpenOptions, Recognised, servers};
@@ -74,7 +74,7 @@ fn was_converted_in_place(fs: &dyn Fs, log: &Recognised) -> bool {
 }
 
 fn stray_path(finding: &Finding) -> Option<&Path> {
-    let is_stray = finding.code == Rule::STRAY_FILES && finding.severity == Severity::Warning;
+    let is_stray = finding.code == Code::STRAY_FILES && finding.severity == Severity::Warning;
     if is_stray { finding.file() } else { None }
 }
 

@@ -8,7 +8,7 @@ use crate::layout_file;
 use crate::model::LogIndex;
 use crate::model::remedy::{Rejoin, Remedy};
 use crate::model::{
-    Fault, FaultKind, Finding, Findings, GroupId, IndexRange, LogState, Place, Rule, Severity,
+    Code, FaultKind, Finding, Findings, GroupId, IndexRange, LogState, Place, Severity,
 };
 use crate::node::application::Application;
 use crate::node::entries::{EntryVisitor, Onlookers, Pass};
@@ -28,7 +28,7 @@ use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
 use crate::store::servers::libraries::{commit_before_log, reads_from_first_entry};
 use crate::store::snapshots::{Proven, is_hashicorp_format};
 use crate::store::{
-    BatchListener, Examined, Format, Input, Level, Snapshots, StateMark, StoreError,
+    BatchListener, Checked, Format, Input, Level, Snapshots, StateMark, StoreError,
 };
 
 /// Implements [`NodeState::read`].
@@ -84,7 +84,7 @@ fn stopped(_: Stopped) -> StoreError {
 }
 
 /// Extracts the fault if `error` reports damage, which becomes a finding. Any other error is fatal.
-pub(super) fn fault_if_damage(error: StoreError) -> Result<Fault, StoreError> {
+pub(super) fn fault_if_damage(error: StoreError) -> Result<Finding, StoreError> {
     match error {
         StoreError::Fault(fault) => Ok(*fault),
         other => Err(other),
@@ -111,7 +111,7 @@ fn without_terms(
     let words = "the entries have no terms, because they were converted without being decoded: no \
         Raft library can use this log.\nConvert it back to redb, and then convert it again with a \
         layout";
-    let mut finding = Finding::note(Rule::MISSING_TERM, words).as_severity(Severity::Warning);
+    let mut finding = Finding::note(Code::MISSING_TERM, words).as_severity(Severity::Warning);
     finding.group = Some(group.clone());
     Ok(Some(finding))
 }
@@ -124,7 +124,7 @@ fn lost_term(log: &Log) -> Option<Finding> {
          from term 1, and may vote twice or lose new writes"
     );
     let kind = FaultKind::Broken { message, expected: format!("at least {term}"), found: None };
-    let finding = Finding::new(Rule::MISSING_TERM, kind).at_term(term).in_group(&log.group);
+    let finding = Finding::new(Code::MISSING_TERM, kind).at_term(term).in_group(&log.group);
     Some(match log.is_only_voter() {
         // An error would rule the node out, although the others may need it to elect a leader.
         Some(false) => {
@@ -140,7 +140,7 @@ fn lost_term(log: &Log) -> Option<Finding> {
 pub(crate) struct Damage {
     pub findings: Findings,
     /// The codes and places of what the check has reported.
-    reported: BTreeSet<(Rule, Place)>,
+    reported: BTreeSet<(Code, Place)>,
 }
 
 impl Damage {
@@ -149,8 +149,8 @@ impl Damage {
     }
 
     /// Adds `fault`. If the check of the files has already reported it, only fills in missing details.
-    pub(super) fn add(&mut self, fault: Fault) {
-        let finding = fault.into();
+    pub(super) fn add(&mut self, fault: Finding) {
+        let finding = fault;
         if self.is_reported(&finding) {
             self.findings.add_details_of(&finding);
         } else {
@@ -175,18 +175,16 @@ fn examine(
     level: Level,
     purpose: Purpose<'_, '_>,
     observer: &mut dyn Observer,
-) -> Result<Examined, StoreError> {
+) -> Result<Checked, StoreError> {
     let total_bytes = store.files().iter().map(|file| file.size_bytes).sum();
     let check = |progress: &mut dyn FnMut(u64) -> _| match purpose {
-        Purpose::Comparison => store.examine(level, progress),
-        Purpose::Check | Purpose::Copy(None) => store.examine_alone(level, progress),
-        Purpose::Copy(Some(listener)) => store.examine_with_entries(progress, listener),
+        Purpose::Comparison => store.check(level, progress),
+        Purpose::Check | Purpose::Copy(None) => store.check_alone(level, progress),
+        Purpose::Copy(Some(listener)) => store.check_with_entries(progress, listener),
     };
     match Meter::over(Phase::Verifying, total_bytes, observer, check).map_err(stopped)? {
         Ok(examined) => Ok(examined),
-        Err(error) => {
-            Ok(Examined { findings: vec![fault_if_damage(error)?.into()], ..Examined::default() })
-        }
+        Err(error) => Ok(Checked { findings: vec![fault_if_damage(error)?], ..Checked::default() }),
     }
 }
 
@@ -229,7 +227,7 @@ impl<'s> Reader<'s> {
     }
 
     /// As [`Reader::new`] at the full level, for a log that is only copied. `listener` gets the entries
-    /// that [the check decodes](Store::examine_with_entries).
+    /// that [the check decodes](Store::check_with_entries).
     pub(crate) fn for_copy(
         source: Input<'s>,
         group: Option<&GroupId>,
@@ -349,7 +347,7 @@ impl<'s> Reader<'s> {
         let store = source.store;
         let mut log = LogReader::new(state.is_none());
         let is_term_reported =
-            self.damage.findings.iter().any(|finding| finding.code == Rule::MISSING_TERM);
+            self.damage.findings.iter().any(|finding| finding.code == Code::MISSING_TERM);
         let has_lost_keys =
             !is_term_reported && state.as_ref().is_some_and(|state| self.has_lost_keys(state));
         let mut state = state.unwrap_or_default();

@@ -2,7 +2,7 @@
 //! type that no known release has, and those in chunks, which a start with a `peers.json` does not join.
 
 use crate::model::remedy::{Obstacle, Rejoin, Remedy};
-use crate::model::{EntryKind, Finding, GroupId, LogIndex, LogState, Place, Rule, Severity};
+use crate::model::{Code, EntryKind, Finding, GroupId, LogIndex, LogState, Place, Severity};
 use crate::store::servers::decoders::Decoder;
 use crate::store::{Input, Located};
 
@@ -64,7 +64,7 @@ impl BadRequests {
         let room = if is_applied { BROKEN_MAX } else { BROKEN_MAX / 2 };
         if self.broken.len() < room && self.decoder.is_broken.is_some_and(|it| it(payload)) {
             let found = format!("{} cannot decode this command", self.server);
-            let mut finding = Finding::note(Rule::UNDECODABLE, found);
+            let mut finding = Finding::note(Code::UNDECODABLE, found);
             finding.place.clone_from(&located.place);
             let finding =
                 finding.in_group(&GroupId::Unnamed).at_index(entry.index).at_term(entry.term);
@@ -84,7 +84,7 @@ impl BadRequests {
                  does not support this type exits at entry {index}",
                 self.server
             );
-            Finding::note(Rule::HARMFUL_START, found).in_group(&GroupId::Unnamed).at_index(index)
+            Finding::note(Code::HARMFUL_START, found).in_group(&GroupId::Unnamed).at_index(index)
         });
         let chunk = self.last_chunk.map(|index| {
             let found = format!(
@@ -93,11 +93,11 @@ impl BadRequests {
                 self.server
             );
             let finding = match self.peers_json {
-                Some(place) => Finding::note(Rule::DOUBTFUL_MEMBERS, found)
+                Some(place) => Finding::note(Code::DOUBTFUL_MEMBERS, found)
                     .as_severity(Severity::Error)
                     .with_remedy(Remedy::MoveAway(Obstacle::Stray, vec![place.file.to_path_buf()]))
                     .at(place),
-                None => Finding::note(Rule::HARMFUL_START, found).as_severity(Severity::Info),
+                None => Finding::note(Code::HARMFUL_START, found).as_severity(Severity::Info),
             };
             finding.in_group(&GroupId::Unnamed).at_index(index)
         });

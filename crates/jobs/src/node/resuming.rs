@@ -10,7 +10,7 @@ use std::fmt;
 use std::path::Path;
 
 use crate::event::Observer;
-use crate::model::{Candidate, Finding, GroupId, LogState, Rule, Severity, Term};
+use crate::model::{Candidate, Code, Finding, GroupId, LogState, Severity, Term};
 use crate::node::{Log, Membership, NodeState};
 use crate::store::embedded::Marks;
 use crate::store::{Input, Level, StoreError};
@@ -148,7 +148,7 @@ pub fn notes_on_old_leader(
             leader.term
         );
         notes.push(
-            Finding::note(Rule::RESUMING_LEADER, found)
+            Finding::note(Code::RESUMING_LEADER, found)
                 .as_severity(Severity::Info)
                 .in_group(&log.group),
         );

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::event::{Meter, Observer, Phase};
 use crate::model::remedy::Remedy;
-use crate::model::{Finding, GroupId, IndexRange, LogState, Place, Rule, Server};
+use crate::model::{Code, Finding, GroupId, IndexRange, LogState, Place, Server};
 use crate::node::Log;
 use crate::node::log::LogReader;
 use crate::store::snapshots::Proven;
@@ -69,7 +69,7 @@ pub(super) fn foreign_snapshot(
         snapshot.id, snapshot.index, snapshot.term
     );
     let place = Place { file: dir.join(&snapshot.id).into(), offset_bytes: 0, len_bytes: 0 };
-    Some(Finding::note(Rule::TERM_MISMATCH, found).at(place).with_remedy(Remedy::KeepOne))
+    Some(Finding::note(Code::TERM_MISMATCH, found).at(place).with_remedy(Remedy::KeepOne))
 }
 
 /// Returns the unnamed log if it ends before `snapshot`, but in a higher term. That suggests that

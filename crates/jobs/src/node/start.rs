@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 
 use crate::model::remedy::{Advice, Remedy, RepairEffect};
-use crate::model::{Finding, Findings, GroupId, Rule, Severity};
+use crate::model::{Code, Finding, Findings, GroupId, Severity};
 use crate::node::{Log, NodeState};
 use crate::store::servers::questions::{Case, Checkup, Effect, Outlook};
 use crate::store::servers::{differ_in_one_byte, is_uuid};
@@ -95,7 +95,7 @@ impl NodeState {
             && let Some(remedy) =
                 self.remedy_for_lost_id(snapshots.fs(), ownership.server, description)
         {
-            let mut finding = Finding::note(Rule::DOUBTFUL_MEMBERS, LOST_ID);
+            let mut finding = Finding::note(Code::DOUBTFUL_MEMBERS, LOST_ID);
             finding.advice = Some(Advice::usual(remedy, description.path.as_path().into()));
             self.against_start.insert(finding.code);
             self.broken.push(finding);
@@ -105,9 +105,9 @@ impl NodeState {
 
     /// The first finding that keeps the server from starting on the log of `group`, or from leading;
     /// `None` if there is none. `verify` reports the same finding.
-    pub fn obstacle(&self, group: &GroupId) -> Option<&Finding> {
+    pub(crate) fn obstacle(&self, group: &GroupId) -> Option<&Finding> {
         // A damaged snapshot is the cause of the gap that it leaves.
-        self.obstacles(group).min_by_key(|it| (!it.is_error(), it.code != Rule::BROKEN_SNAPSHOT))
+        self.obstacles(group).min_by_key(|it| (!it.is_error(), it.code != Code::BROKEN_SNAPSHOT))
     }
 
     /// All such findings.
@@ -116,7 +116,7 @@ impl NodeState {
         // it has acknowledged, or be unable to send it.
         self.faults(group).filter(move |it| {
             let is_sole_voter = self.log(group).and_then(Log::is_only_voter) == Some(true);
-            let affects_others = !is_sole_voter && it.code != Rule::BROKEN_SNAPSHOT;
+            let affects_others = !is_sole_voter && it.code != Code::BROKEN_SNAPSHOT;
             affects_others || !self.starts_despite.contains(&it.code)
         })
     }
@@ -132,8 +132,8 @@ impl NodeState {
                 finding.severity > Severity::Info && self.against_start.contains(&finding.code);
             // Most servers ignore a damaged snapshot if another one is sound, and an entry below the
             // first index that they use.
-            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot())
-                || finding.code == Rule::UNFIT_INDEX;
+            let is_ignored = (finding.code == Code::BROKEN_SNAPSHOT && has_snapshot())
+                || finding.code == Code::UNFIT_INDEX;
             affects_group && (is_against_start || finding.is_error() && !is_ignored)
         };
         // A sound node may have a note about each of thousands of groups, and is asked about each.

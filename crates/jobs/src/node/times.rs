@@ -3,7 +3,7 @@
 //! A log in the other form is sound, but these releases do not start on it.
 
 use crate::model::remedy::Remedy;
-use crate::model::{AppendTime, FaultKind, Finding, GroupId, LogIndex, Place, Rule, TimeForm};
+use crate::model::{AppendTime, Code, FaultKind, Finding, GroupId, LogIndex, Place, TimeForm};
 use crate::store::Input;
 use crate::store::releases::{Refusal, Trouble};
 use crate::store::{Located, Owner};
@@ -66,7 +66,7 @@ impl UnreadableTimes {
             found: None,
         };
         let mut fault =
-            Finding::new(Rule::REFUSED_DATA, kind).in_group(&GroupId::Unnamed).at_index(index);
+            Finding::new(Code::REFUSED_DATA, kind).in_group(&GroupId::Unnamed).at_index(index);
         let log = place.as_ref().map_or(log, |place| place.file.to_path_buf());
         fault.place = place;
         Some(fault.with_remedy(Remedy::RewriteTimes(log, other_form)))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::compare::nodes::{Compared, Comparison};
 use crate::event::Observer;
-use crate::model::{Finding, GroupId, LogIndex, Rule, Severity};
+use crate::model::{Code, Finding, GroupId, LogIndex, Severity};
 use crate::plan::extent::{AppliedWrites, Extents};
 use crate::plan::newer_file::kept_by;
 use crate::plan::states::{IntactState, choice_of_history};
@@ -125,7 +125,7 @@ impl Planner<'_> {
             "{cause}, so raftlog has not checked for a snapshot or store that is newer than the other voters. \
              That matters only if they were restored from older copies"
         );
-        Some(Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning))
+        Some(Finding::note(Code::UNCHECKED, found).as_severity(Severity::Warning))
     }
 }
 
@@ -144,5 +144,5 @@ pub(super) fn report_outdated_voters(comparison: &mut Comparison, node: &Path, l
         "{node} has an intact state with the committed entries up to {last}, which no intact voter has. \
          These voters are old copies, or have lost writes"
     );
-    comparison.outcome.findings.extend([Finding::note(Rule::LOST_COMMIT, found)]);
+    comparison.outcome.findings.extend([Finding::note(Code::LOST_COMMIT, found)]);
 }

@@ -9,7 +9,7 @@ use crate::compare::nodes::{Compared, Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
 use crate::gate;
 use crate::model::remedy::Loss;
-use crate::model::{LogIndex, Order, Rule};
+use crate::model::{Code, LogIndex};
 use crate::plan::recovery::end_of;
 use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, procedures, views};
 use crate::repair::UnusedKind;
@@ -100,7 +100,7 @@ impl Member {
         if is_unsupported || view.is_some_and(is_of_other_cluster) {
             return Condition::Undecided;
         }
-        if assessment.report.findings.with_code(Rule::REMOVED_NODE) > 0 {
+        if assessment.report.findings.with_code(Code::REMOVED_NODE) > 0 {
             return Condition::Removed;
         }
         let fix = assessment.recommended().filter(|fix| !fix.is_tidying);
@@ -241,7 +241,7 @@ impl Planner<'_> {
             has_same_id || source == real(original)
         };
         let mut candidates = std::mem::take(members);
-        candidates.order_by_key(|member| {
+        candidates.sort_by_key(|member| {
             (has_word_for_copy(Path::new(""), &member.path), member.path.clone())
         });
         for member in candidates {
@@ -249,7 +249,7 @@ impl Planner<'_> {
                 members.push(member);
             }
         }
-        members.order_by_key(|member| member.path.clone());
+        members.sort_by_key(|member| member.path.clone());
     }
 
     /// Whether an intact node contradicts the salvage of a log that the comparison could not open.

@@ -28,7 +28,7 @@ use crate::compare::nodes::{
     WhyNotKind,
 };
 use crate::event::Observer;
-use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
+use crate::model::{Code, Finding, IndexRange, LogIndex, Severity, Term};
 use crate::plan::newest_state::NewestState;
 use crate::store::{FailedReads, StoreError};
 use crate::vfs::{Clock, Fs};
@@ -361,7 +361,7 @@ impl Planner<'_> {
         let mut repairs = Vec::from_iter(cluster.members.extract_if(.., is_due));
         if !repairs.is_empty() {
             // A new log may begin only at its snapshot, and so drop entries that another repair needs.
-            repairs.order_by_key(|member| {
+            repairs.sort_by_key(|member| {
                 let repaired = member.assessment.repaired();
                 repaired.map(|repaired| repaired.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
             });
@@ -567,5 +567,5 @@ fn keep_out_of_election(comparison: &mut Comparison, path: &str) {
     comparison
         .outcome
         .findings
-        .extend([Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning)]);
+        .extend([Finding::note(Code::UNCHECKED, found).as_severity(Severity::Warning)]);
 }

@@ -50,8 +50,8 @@ use crate::copy::{BatchWriter, Rejection, compare_entries};
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::model::remedy::Remedy;
 use crate::model::{
-    Code, EntryHead, Fault, Finding, Findings, GroupId, IndexRange, LogIndex, Place, Rule,
-    Severity, StateFields, Term,
+    Code, EntryHead, Finding, Findings, GroupId, IndexRange, LogIndex, Place, Severity,
+    StateFields, Term,
 };
 use crate::node::{HeadVisitor, NodeState, check_snapshots};
 use crate::repair::outcome::state_word;
@@ -74,9 +74,6 @@ pub use bases::{BaseUse, Bases, TakenEntries, Unused, UnusedKind};
 pub use outcome::{Dropped, GroupRepair, Repair, Wholeness};
 pub use request::{Repaired, Request};
 pub(crate) use term::{set_term, write_empty_log};
-
-#[doc(hidden)]
-pub use crate::compat::repair::*;
 
 /// Maximum number of holes that the report lists. A hole is a range of missing indexes. Further
 /// holes are only counted.
@@ -115,7 +112,7 @@ pub enum Error {
         /// Its format.
         format: Format,
         /// What is wrong with it.
-        faults: Vec<Fault>,
+        faults: Vec<Finding>,
     },
     /// The written store differs from what was read.
     #[error("the new store differs from the recovered data: {difference}")]
@@ -188,7 +185,7 @@ fn has_advice(finding: &Finding) -> bool {
 /// Whether the server gets around this damaged file with term and vote, and keeps its entries.
 fn is_state_to_move_away(finding: &Finding) -> bool {
     let remedy = finding.advice.as_ref().map(|it| &it.remedy);
-    finding.code == Rule::IMPOSSIBLE_STATE && matches!(remedy, Some(Remedy::MoveAway(..)))
+    finding.code == Code::IMPOSSIBLE_STATE && matches!(remedy, Some(Remedy::MoveAway(..)))
 }
 
 /// `finding` without its usual remedy. The caller knows the data directory, and so chooses that better.
@@ -219,7 +216,7 @@ fn run_and_examine(
     seen.account.raised_commits = job.raised_commits();
     repair.rejoin |= job.has_fatal_hole(&repair, &snapshots);
     repair.holes_covered_to = job.holes_covered_to(&repair, &snapshots);
-    repair.beside = seen.beside.iter().map(Fault::from).collect();
+    repair.beside = seen.beside.clone();
     if repair.entries == 0 && repair.state == "lost" {
         let salvaged = job.salvage.groups().first().map(|group| job.salvage.salvaged(group));
         let faults = salvaged.map_or(Vec::new(), |salvaged| salvaged.dropped.clone());
@@ -243,10 +240,12 @@ fn run_and_examine(
 /// Describes the store's files that are missing or misnamed.
 fn lost_files(salvage: &dyn Salvage) -> Vec<String> {
     let lost = salvage.left_out().iter().filter(|fault| fault.severity == Severity::Error);
-    let words = |fault: &Fault| match fault.group.as_ref().and_then(GroupId::name) {
+    let words = |fault: &Finding| match fault.group.as_ref().and_then(GroupId::name) {
         // The message of R118 says "this region" without its name.
-        Some(name) if fault.code == Code::STATE_MISMATCH => format!("group {name}: {}", fault.kind),
-        _ => fault.kind.to_string(),
+        Some(name) if fault.code == Code::STATE_MISMATCH => {
+            format!("group {name}: {}", fault.facts)
+        }
+        _ => fault.facts.to_string(),
     };
     lost.map(words).collect()
 }
@@ -527,7 +526,7 @@ impl Job<'_> {
         let (applied, last) = (opened.store.applied(), state.and_then(|state| state.bounds));
         let is_caught_up = last.map(IndexRange::last) < applied && applied <= repair.last_index;
         let is_error_in_other_file = |finding: &&Finding| {
-            let is_solved = is_caught_up && finding.code == Rule::STATE_MISMATCH;
+            let is_solved = is_caught_up && finding.code == Code::STATE_MISMATCH;
             finding.is_error()
                 && !is_solved
                 && finding.file().is_some_and(|file| !file.starts_with(source))
@@ -544,12 +543,12 @@ impl Job<'_> {
         // A repair changes neither a command nor a file that says which member the node is.
         let has_every_entry = self.copies_requests_as_read(repair);
         let is_inherited = |it: &&Finding| match it.code {
-            Rule::DOUBTFUL_MEMBERS => self.salvage.is_copied(),
-            Rule::UNDECODABLE => has_every_entry && self.is_copied_unchanged(it),
+            Code::DOUBTFUL_MEMBERS => self.salvage.is_copied(),
+            Code::UNDECODABLE => has_every_entry && self.is_copied_unchanged(it),
             _ => false,
         };
         let errors = findings.iter().filter(|it| it.is_error() && !is_error_in_other_file(it));
-        errors.filter(is_inherited).for_each(|error| add_error(error.into(), repair));
+        errors.filter(is_inherited).for_each(|error| add_error(error.clone(), repair));
         if self.dry_run && self.salvage.is_copied() {
             // The new store would get such a file as it is.
             let is_log = |file: &Path| self.salvage.files().iter().any(|it| it.path == file);
@@ -557,7 +556,7 @@ impl Job<'_> {
                 |file: &Path| file.starts_with(source) && file != source && !is_log(file);
             let errors =
                 node.damage.iter().filter(|it| it.is_error() && it.file().is_some_and(is_copied));
-            errors.for_each(|error| add_error(error.into(), repair));
+            errors.for_each(|error| add_error(error.clone(), repair));
         }
         // An error in another file can make a sound log break Raft rules. For example, a damaged
         // snapshot leaves a gap before the first entry. So then only damage to the log itself counts.
@@ -706,7 +705,7 @@ fn add_errors_of_copy(
     observer: &mut dyn Observer,
 ) -> Result<(), StoreError> {
     let node = NodeState::read(copy.into(), Level::Quick, None, None, observer)?;
-    for mut error in node.damage.iter().filter(|finding| finding.is_error()).map(Fault::from) {
+    for mut error in node.damage.iter().filter(|finding| finding.is_error()).cloned() {
         if let Some(place) = &mut error.place
             && let Ok(inside) = place.file.strip_prefix(partial)
         {
@@ -718,10 +717,10 @@ fn add_errors_of_copy(
 }
 
 /// Adds an error that the new store has, unless the report has one with its code.
-fn add_error(error: Fault, repair: &mut Repair) {
+fn add_error(error: Finding, repair: &mut Repair) {
     if !repair.broken.iter().chain(&repair.beside).any(|known| known.code == error.code) {
         repair.broken_rules += 1;
-        repair.broken.push(error);
+        repair.broken.push(error.without_remedy());
     }
 }
 
@@ -735,9 +734,9 @@ pub(crate) fn findings_in_log(
     let groups = salvage.groups();
     let dropped = groups.iter().flat_map(|group| &salvage.salvaged(group).dropped);
     let faults = dropped.chain(salvage.renewed()).chain(salvage.left_out()).chain(&repair.broken);
-    let finding = |fault: &Fault| {
-        let same = found.iter().chain(salvage.inherited()).find(|it| it.is_shown_by(fault));
-        let Some(mut finding) = same.cloned() else { return fault.clone().into() };
+    let finding = |fault: &Finding| {
+        let same = found.iter().chain(salvage.inherited()).find(|it| it.has_facts_of(fault));
+        let Some(mut finding) = same.cloned() else { return fault.clone() };
         (finding.severity, finding.index, finding.term) = (fault.severity, fault.index, fault.term);
         finding.group.clone_from(&fault.group);
         finding

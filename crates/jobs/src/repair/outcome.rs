@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Entry, Fault, GroupId, IndexRange, LogIndex, Place};
+use crate::model::{Entry, Finding, GroupId, IndexRange, LogIndex, Place};
 use crate::repair::HOLES_MAX;
 use crate::store::RedbSchema;
 use crate::store::salvage::{Salvaged, StateOrigin};
@@ -93,11 +93,11 @@ pub struct Repair {
     pub told: RedbSchema,
     /// The findings that `broken_rules` counts.
     #[serde(skip)]
-    pub broken: Vec<Fault>,
+    pub broken: Vec<Finding>,
     /// Errors in files next to the log that keep the server from starting, such as a damaged
     /// snapshot.
     #[serde(skip)]
-    pub beside: Vec<Fault>,
+    pub beside: Vec<Finding>,
     /// Whether `verify` finds nothing wrong with the log in the source.
     #[serde(skip)]
     pub is_source_sound: bool,
@@ -172,7 +172,7 @@ pub struct Dropped {
 }
 
 impl Dropped {
-    pub(super) fn of(fault: &Fault) -> Dropped {
+    pub(super) fn of(fault: &Finding) -> Dropped {
         Dropped { place: fault.place.clone(), reason: fault.to_string() }
     }
 }
@@ -205,8 +205,7 @@ impl Repair {
     }
 
     /// Whether the term, the vote and the other stable keys are from before the damage.
-    #[doc(hidden)]
-    pub fn has_older_state(&self) -> bool {
+    pub(crate) fn has_older_state(&self) -> bool {
         self.state == state_word(StateOrigin::CommitBefore)
     }
 

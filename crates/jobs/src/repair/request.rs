@@ -192,7 +192,7 @@ impl<'d> Request<'d> {
                 (it.code, &it.place, &it.facts) == (finding.code, &finding.place, &finding.facts)
             };
             if !beside.iter().any(is_same) {
-                repair.beside.push(finding.into());
+                repair.beside.push(finding.clone());
                 beside.push(finding.clone());
             }
         }
@@ -471,18 +471,6 @@ impl Repair {
             self.holes.iter().filter_map(|it| IndexRange::new(it.first().max(first), it.last()));
         let end = self.last_index.max(covered).unwrap_or_default();
         holes.map(Lost::Range).chain(self.open_end.then_some(Lost::After(end))).collect()
-    }
-
-    /// What the node needs besides the new log, and the remedy for any server. `None` if it needs
-    /// nothing.
-    #[doc(hidden)]
-    pub fn problem<'f>(&self, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {
-        let voters = match self.voters {
-            Some(1) => Voters::Sole,
-            Some(_) => Voters::Several,
-            None => Voters::Unknown,
-        };
-        self.problem_with(voters, fs)
     }
 
     fn problem_with<'f>(&self, voters: Voters, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {

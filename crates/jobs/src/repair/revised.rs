@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::model::{Durability, EntryFields, Fault, Finding, GroupId, LogState, Place};
+use crate::model::{Durability, EntryFields, Finding, GroupId, LogState, Place};
 use crate::store::salvage::{DatabaseAheadOfLog, Salvage, Salvaged};
 use crate::store::target::{LogSink, Sealed, Target};
 use crate::store::{Entries, Format, RedbOrigin, StoreError, StoreFile};
@@ -14,7 +14,7 @@ pub(super) struct Revised<'s> {
     source: &'s dyn Salvage,
     /// The groups that differ from the source.
     pub groups: BTreeMap<GroupId, RevisedGroup<'s>>,
-    pub left_out: Vec<Fault>,
+    pub left_out: Vec<Finding>,
     pub outrun: Option<&'s DatabaseAheadOfLog>,
     pub preserved_fields: EntryFields,
 }
@@ -70,7 +70,7 @@ impl Salvage for Revised<'_> {
         self.groups.is_empty() && self.source.ends_on_sector_boundary()
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &self.left_out
     }
 
@@ -154,7 +154,7 @@ impl Salvage for Revised<'_> {
         self.source.mended()
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         self.source.renewed()
     }
 }

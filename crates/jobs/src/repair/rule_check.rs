@@ -2,7 +2,7 @@
 //! losses that no checksum reveals, such as an intact file that lacks the end of the log.
 
 use crate::model::{
-    Code, Entry, Fault, Findings, GroupId, IndexRange, LogIndex, LogState, Severity,
+    Code, Entry, Finding, Findings, GroupId, IndexRange, LogIndex, LogState, Severity,
 };
 use crate::repair::outcome::state_word;
 use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair};
@@ -101,7 +101,7 @@ impl<'s> RuleCheck<'s> {
         if group.entries == 0 && misses_end && known.hard.term.is_none() {
             state = state.max(StateOrigin::Unproven);
         }
-        for fault in found.by_place().into_iter().map(Fault::from) {
+        for fault in found.by_place().into_iter().cloned().map(Finding::without_remedy) {
             // Whether the error only repeats a loss that `repair` already contains.
             let is_known_loss = match fault.code {
                 // Entries are missing between others, or after the snapshot.
@@ -149,7 +149,7 @@ fn overlooked(
 ) -> Vec<IndexRange> {
     let covered = state.covered_id().map(|id| id.index).unwrap_or_default();
     let begins_late = found.iter().any(|it| {
-        it.is_error() && it.code == Code::GAP_AFTER_SNAPSHOT.into() && it.index == group.first_index
+        it.is_error() && it.code == Code::GAP_AFTER_SNAPSHOT && it.index == group.first_index
     });
     // An older state may lack the record of a purge.
     let has_lost_begin =
@@ -172,7 +172,7 @@ fn lost_at_end(
     (group, salvaged): (&GroupRepair, &Salvaged),
 ) -> Option<IndexRange> {
     // R118: the state machine applied more than the log holds.
-    let applied = found.iter().filter(|it| it.is_error() && it.code == Code::STATE_MISMATCH.into());
+    let applied = found.iter().filter(|it| it.is_error() && it.code == Code::STATE_MISMATCH);
     let reached = applied.filter_map(|fault| fault.index).max().max(state.hard.commit)?;
     let covered = state.covered_id().map(|id| id.index);
     let last_hole = salvaged.missing.last().map(|hole| hole.last());

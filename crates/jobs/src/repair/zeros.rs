@@ -1,6 +1,6 @@
 //! Finds the places where a disk may have replaced a sector with zeros, and no checksum proves it.
 
-use crate::model::{Code, Fault, IoError, Place};
+use crate::model::{Code, Finding, IoError, Place};
 use crate::store::salvage::{SECTOR_BYTES, Salvage};
 use crate::store::{Format, Located};
 use crate::vfs::{Fs, OpenMode, read_exact_at};
@@ -64,7 +64,7 @@ fn has_aligned_zeros(bytes: &[u8], offset: u64) -> bool {
 /// Whether an incomplete write with zeros in or after it was dropped. In a file that its server
 /// preallocates, a power cut leaves the same bytes as a zeroed sector that held acknowledged records.
 pub(super) fn has_torn_end(fs: &dyn Fs, salvage: &dyn Salvage) -> bool {
-    let has_zeros = |it: &Fault| it.place.as_ref().and_then(|at| has_zeros_from(fs, at));
+    let has_zeros = |it: &Finding| it.place.as_ref().and_then(|at| has_zeros_from(fs, at));
     matches!(salvage.format(), Format::EtcdWal | Format::RaftWal | Format::Dqlite)
         && torn_writes(salvage).into_iter().any(|it| has_zeros(it).unwrap_or(true))
 }
@@ -78,7 +78,7 @@ pub(super) fn may_hide_entries_at_end(fs: &dyn Fs, salvage: &dyn Salvage) -> boo
     }
 }
 
-fn torn_writes(salvage: &dyn Salvage) -> Vec<&Fault> {
+fn torn_writes(salvage: &dyn Salvage) -> Vec<&Finding> {
     let groups = salvage.groups();
     let dropped = groups.iter().flat_map(|group| &salvage.salvaged(group).dropped);
     dropped.chain(salvage.left_out()).filter(|it| it.code == Code::TORN_WRITE).collect()

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use crate::event::Observer;
-use crate::model::{LogIndex, Order};
+use crate::model::LogIndex;
 use crate::rewind::chain::Chain;
 use crate::rewind::input::Input;
 use crate::rewind::{Error, Purpose, Request, history, proof};
@@ -46,7 +46,7 @@ impl Request {
         }
         let mut opened = Vec::from_iter(opened);
         // An older base may reach the node only through a newer one.
-        opened.order_by_key(|base| Reverse(base.as_ref().ok().map(Input::last)));
+        opened.sort_by_key(|base| Reverse(base.as_ref().ok().map(Input::last)));
         let mut usable = Vec::new();
         let mut first_error = None;
         for base in opened {

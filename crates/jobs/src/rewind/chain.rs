@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::ptr;
 
 use crate::event::Observer;
-use crate::model::{Entry, IndexRange, LogIndex, Order};
+use crate::model::{Entry, IndexRange, LogIndex};
 use crate::node::Log;
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::{next, previous};
@@ -69,7 +69,7 @@ impl<'s> Chain<'s> {
         };
         // An older base may reach the node only through a newer one.
         let mut newest_first: Vec<&Input> = bases.iter().collect();
-        newest_first.order_by_key(|base| Reverse(base.last()));
+        newest_first.sort_by_key(|base| Reverse(base.last()));
         let mut overlaps = Vec::new();
         for base in &newest_first {
             history::refuse_stranger(node, base)?;
@@ -138,7 +138,7 @@ impl<'s> Chain<'s> {
         let missing = base.parts.iter().filter_map(proven).flat_map(|part| self.missing_in(part));
         let added: Vec<Link<'s>> = missing.map(|range| Link { range, input: base }).collect();
         self.links.extend(added);
-        self.links.order_by_key(|link| link.range.first());
+        self.links.sort_by_key(|link| link.range.first());
     }
 
     fn add_states(&mut self, base: &'s Input, has_common_entry: bool) -> Result<(), Error> {

@@ -12,7 +12,7 @@ use crate::decode::{CONFIGURATION_CODE, lone_configuration};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::{first_nonzero, set_len};
 use crate::model::{
-    Entry, EntryKind, Findings, GroupId, IoError, LogState, Rule, Server, Suffrage,
+    Code, Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Suffrage,
 };
 use crate::node::{EntryVisitor, Evidence, NodeState, Reader, changed_values};
 use crate::rewind::indexes::next;
@@ -221,7 +221,7 @@ impl Directory {
         if plan.server.files.state_file.is_none() {
             let mut found = changed_values((&opened).into(), &log, observer)?;
             // A key file that the node lacks is no fault of the new log, and can be added later.
-            if let Some(lack) = found.as_mut().filter(|it| it.code == Rule::REFUSED_DATA) {
+            if let Some(lack) = found.as_mut().filter(|it| it.code == Code::REFUSED_DATA) {
                 lack.severity = crate::model::Severity::Warning;
             }
             reader.rule_findings.extend(found);

@@ -1,7 +1,7 @@
 //! Finds the entries that can be read but not applied, and decides which of two copies is intact.
 
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{Entry, Finding, IndexRange, LogIndex, Rule, Severity};
+use crate::model::{Code, Entry, Finding, IndexRange, LogIndex, Severity};
 use crate::rewind::Error;
 use crate::rewind::input::Input;
 use crate::store::salvage::{SECTOR_BYTES, add_run};
@@ -31,7 +31,7 @@ impl Flawed {
         let findings = input.log.as_ref().map(|(_, node)| node.findings()).unwrap_or_default();
         flawed.reported = findings.iter().flat_map(suspects).flatten().collect();
         let is_zeroed =
-            |it: &&Finding| (it.code, it.severity) == (Rule::DAMAGED_DATABASE, Severity::Info);
+            |it: &&Finding| (it.code, it.severity) == (Code::DAMAGED_DATABASE, Severity::Info);
         flawed.zeroed = findings.iter().filter(is_zeroed).cloned().collect();
         let others = findings.iter().filter(|it| !is_zeroed(it));
         let changed: Vec<LogIndex> = others.flat_map(suspects).flatten().collect();
@@ -60,11 +60,11 @@ impl Flawed {
 fn suspects(finding: &Finding) -> [Option<LogIndex>; 2] {
     match (finding.code, finding.severity) {
         // R119 is a note if an entry has a sector of zeros.
-        (Rule::UNDECODABLE, Severity::Warning)
-        | (Rule::DAMAGED_DATABASE, Severity::Info)
-        | (Rule::CHANGED_VALUE, _) => [finding.index, None],
+        (Code::UNDECODABLE, Severity::Warning)
+        | (Code::DAMAGED_DATABASE, Severity::Info)
+        | (Code::CHANGED_VALUE, _) => [finding.index, None],
         // Either of the two terms may be wrong.
-        (Rule::FALLING_TERM, Severity::Warning | Severity::Error) => {
+        (Code::FALLING_TERM, Severity::Warning | Severity::Error) => {
             [finding.index, finding.index.and_then(LogIndex::previous)]
         }
         _ => [None, None],

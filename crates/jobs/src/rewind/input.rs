@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::backup::{self, Foreign, Innermost};
 use crate::change::group_sharing;
 use crate::event::Observer;
-use crate::model::{Code, IndexRange, Rule, Severity};
+use crate::model::{Code, IndexRange, Severity};
 use crate::model::{
     Entry, EntryKind, Finding, GroupId, HeadRun, LogIndex, LogState, Server, SnapshotNote, Term,
 };
@@ -304,7 +304,7 @@ impl Input {
         let is_in_log =
             |it: &Finding| it.file().is_none_or(|file| file.starts_with(&opened.description.store));
         let is_unreadable = |it: &Finding| {
-            it.code == Rule::UNDECODABLE && node.logs.iter().any(|log| log.is_damaged)
+            it.code == Code::UNDECODABLE && node.logs.iter().any(|log| log.is_damaged)
         };
         let is_damage = |it: &Finding| it.code.breaks_history() || is_unreadable(it);
         self.damage = findings
@@ -388,18 +388,18 @@ impl Input {
         let needs_after = compacted.map_or(LogIndex(0), |id| id.index);
         self.applied = opened.store.applied();
         self.snapshot_beyond = findings.iter().filter_map(snapshot_beyond_log).max();
-        let is_doubted = |it: &Finding| it.severity > Severity::Info && it.code != Rule::ALARM;
+        let is_doubted = |it: &Finding| it.severity > Severity::Info && it.code != Code::ALARM;
         let doubts = || findings.iter().filter(|it| it.file() == Some(&path) && is_doubted(it));
         self.state_fault = doubts().next().map(|it| it.facts.to_string());
         let is_sound = self.state_fault.is_none();
-        self.is_state_intact = doubts().all(|it| it.code == Rule::STATE_MISMATCH);
+        self.is_state_intact = doubts().all(|it| it.code == Code::STATE_MISMATCH);
         if let Some(index) = self.applied.filter(|applied| is_sound && *applied >= needs_after) {
             let store = SavedStore::open(self.fs.as_ref(), &path)?;
             let term = store.map(|store| store.term()).transpose()?.flatten();
             // Without its `.snap` file, the store serves as a saved one does, which gets a new one.
             if findings
                 .iter()
-                .any(|finding| finding.is_error() && finding.code == Rule::BROKEN_SNAPSHOT)
+                .any(|finding| finding.is_error() && finding.code == Code::BROKEN_SNAPSHOT)
                 && snapshot.as_ref().is_none_or(|note| note.id.is_none())
                 && needs_after > LogIndex(0)
             {
@@ -505,7 +505,7 @@ impl Input {
         let Some((_, node)) = self.log.as_ref().filter(|_| !self.is_backup) else { return false };
         let is_loss = |it: &Finding| {
             let is_lost = it.code.breaks_history() || it.code.loses_state();
-            it.is_error() && (is_lost || it.code == Rule::UNDECODABLE)
+            it.is_error() && (is_lost || it.code == Code::UNDECODABLE)
         };
         let is_broken = self.states.is_empty()
             || self.damage.iter().any(Finding::is_error)

@@ -12,7 +12,7 @@ use crate::inspect::UtcTime;
 use crate::model::change::Losses;
 use crate::model::remedy::ProcedureStep;
 use crate::model::{
-    EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity, Term,
+    Code, EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Severity, Term,
 };
 use crate::node::{Log, Membership, StateEnd, Terms};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
@@ -204,7 +204,7 @@ impl Rewound {
                 link.range.words(),
                 link.input.name.display()
             );
-            let finding = Finding::note(Rule::UNDECODABLE, found).as_severity(Severity::Info);
+            let finding = Finding::note(Code::UNDECODABLE, found).as_severity(Severity::Info);
             finding.at_index(link.range.first())
         });
         let zeroed = chain.links.iter().flat_map(|link| {
@@ -253,7 +253,7 @@ impl Rewound {
             splits_cluster: plan.has_other_voters()
                 && !plan.keeps_members()
                 && plan.purpose != Purpose::Recovery,
-            hidden: match chain.node.damage.iter().any(|it| it.code == Rule::OLDER_COMMIT) {
+            hidden: match chain.node.damage.iter().any(|it| it.code == Code::OLDER_COMMIT) {
                 true => Losses::ALL,
                 false if plan.may_lack_end() => Losses::ENTRIES,
                 false => Losses::NONE,

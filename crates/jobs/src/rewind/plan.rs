@@ -2,7 +2,7 @@
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::{
-    Entry, EntryKind, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Rule, Term,
+    Code, Entry, EntryKind, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Term,
 };
 use crate::node::StateEnd;
 use crate::node::Terms;
@@ -224,7 +224,7 @@ impl<'p> Plan<'p> {
     pub fn may_lack_end(&self) -> bool {
         let node = self.node();
         let is_at_end = |finding: &Finding| match finding.code {
-            Rule::TORN_WRITE | Rule::OLDER_COMMIT => true,
+            Code::TORN_WRITE | Code::OLDER_COMMIT => true,
             _ => node.parts.len() <= 1 && finding.index.is_none_or(|index| index >= node.last()),
         };
         node.damage.iter().any(is_at_end)

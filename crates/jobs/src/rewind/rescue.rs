@@ -43,15 +43,17 @@ pub struct Rescue {
 
 impl Rescue {
     /// `last_alone`, unless the remedy keeps more: a repair can correct an entry that a rewind cannot read.
-    #[doc(hidden)]
-    pub fn best_without_backup(&self) -> Option<LogIndex> {
+    pub(crate) fn best_without_backup(&self) -> Option<LogIndex> {
         self.last_alone.filter(|last| Some(*last) >= self.last_by_remedy)
     }
 
     /// What a rewind keeps of an only voter once a repaired log with holes is in its directory. A
     /// repair finds entries that a rewind cannot read in the source, such as those of a cut file.
-    #[doc(hidden)]
-    pub fn after_repair(node: &Recognised, repair: &Repair, advice: &Advice) -> Option<Rescue> {
+    pub(crate) fn after_repair(
+        node: &Recognised,
+        repair: &Repair,
+        advice: &Advice,
+    ) -> Option<Rescue> {
         let snapshot = match &advice.remedy {
             Remedy::StartOnSnapshot(_, last) => *last,
             Remedy::Rejoin(Rejoin { is_only_voter: Some(true), other_log: None, .. }) => {
@@ -81,7 +83,7 @@ impl Rescue {
     }
 
     /// Whether an only voter loses writes by this advice, and the advice is no rewind itself.
-    pub fn may_improve(advice: &Advice) -> bool {
+    pub(crate) fn may_improve(advice: &Advice) -> bool {
         match &advice.remedy {
             Remedy::Procedure(procedure) if procedure.name == RESTORE_FILE => false,
             // The log that takes the place of the node's log has more entries.
@@ -93,7 +95,7 @@ impl Rescue {
     }
 
     /// Reads the subject of `advice`. `None` also if that fails, because a rewind would fail too.
-    pub fn instead_of(
+    pub(crate) fn instead_of(
         advice: &Advice,
         fs: &Arc<dyn Fs>,
         clock: &dyn Clock,

@@ -21,9 +21,6 @@ pub use procedure::Name;
 #[doc(hidden)]
 pub use procedure::ServerLog;
 
-#[doc(hidden)]
-pub use crate::compat::runbook::*;
-
 /// The template of all procedures. Placeholders such as `{{from}}` are replaced.
 const TEMPLATE: &str =
     concat!(include_str!("switch.md"), include_str!("rolling.md"), include_str!("steps.md"));
@@ -327,7 +324,7 @@ mod tests {
                 let rolling = render_rolling(name, &nodes, form, "");
                 assert!(matches!(rolling, Ok(_) | Err(RollingError::Procedure(_))));
             }
-            let text = render(name, &[node], Render::Md, "raftlog runbook");
+            let text = try_render(name, &[node], Render::Md, "raftlog runbook").expect("rendered");
             assert!(!text.contains("{{"), "{text}");
             assert!(text.contains(r"DATA_1=${DATA_1:-'/mnt/it'\''s n1'}"), "{text}");
         }
@@ -342,7 +339,7 @@ mod tests {
     #[test]
     fn values_are_not_searched_for_placeholders() {
         let node: Node = "a=/mnt/{{from}}".parse().expect("a node");
-        let text = render(Name::DkronFastlog, &[node], Render::Sh, "x");
+        let text = try_render(Name::DkronFastlog, &[node], Render::Sh, "x").expect("rendered");
         assert!(text.contains("/mnt/{{from}}"), "{text}");
     }
 

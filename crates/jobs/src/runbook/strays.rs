@@ -21,15 +21,13 @@ use crate::model::{
     AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
 };
 use crate::runbook::Name;
+use crate::store::open::Found;
 use crate::store::open::app_files::is_ahead;
-use crate::store::open::{Cause, Found};
 use crate::store::redb::placeholder;
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Entries, OpenError, OpenStore, Snapshot, StoreError};
 use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
-#[doc(hidden)]
-pub use crate::compat::strays::*;
 #[doc(hidden)]
 pub use elsewhere::later_fastlog;
 
@@ -573,8 +571,8 @@ fn check_server_can_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), St
     let mut own_snapshots =
         list.iter().filter(|snapshot| foreign.iter().all(|other| other.id != snapshot.id));
     let refused = |what| {
-        let way_out = "restore the node's data directory from its backup, or keep the other log";
-        StoreError::Refused { path: own.path.clone(), what, way_out: way_out.to_owned() }
+        let next_step = "restore the node's data directory from its backup, or keep the other log";
+        StoreError::Refused { path: own.path.clone(), what, next_step: next_step.to_owned() }
     };
     // Vault's state machine, `vault.db`, is listed as a snapshot without a time. Vault would apply
     // any log to this state machine, even a log that ends before the last index that the state
@@ -610,14 +608,14 @@ fn refuse_unreadable_format(fs: &dyn Fs, procedure: Name, log: &FoundLog) -> Res
     };
     // If the log already has this format, the server would create an empty log next to it.
     let convert = description.conversion(fs).filter(|_| description.format == target);
-    let way_out = match convert {
+    let next_step = match convert {
         Some(_) => "do not start the server until you convert its log",
         None => "leave the log unchanged",
     };
     let error =
-        StoreError::Unsupported { path: log.path.clone(), what, way_out: way_out.to_owned() };
+        StoreError::Unsupported { path: log.path.clone(), what, next_step: next_step.to_owned() };
     let advice = convert.map(|remedy| Advice::usual(remedy, log.path.as_path().into()));
-    Err(OpenError::from(Cause::Other(error, advice)).about(
+    Err(OpenError::from(error).with_advice(advice).about(
         fs,
         &log.path,
         Some(Found::Store(Box::new(description.clone()))),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::model::change::Action;
 use crate::model::remedy::{Advice, Loss, Procedure};
-use crate::model::{Finding, Rule, Severity};
+use crate::model::{Code, Finding, Severity};
 use crate::store::node_files::NodeFiles;
 use crate::store::{Input, Recognised, has_own_name, place_of};
 use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
@@ -67,7 +67,7 @@ pub(super) fn finding(
     }
     let chown =
         Procedure::new(CHOWN, Loss::Nothing).change(&say, closed.iter().map(hand_over)).local();
-    let finding = Finding::expecting(Rule::NO_ACCESS, message, format!("owner {user}"), Some(seen))
+    let finding = Finding::expecting(Code::NO_ACCESS, message, format!("owner {user}"), Some(seen))
         .with_detail("Unless the server runs as root, it fails with \"permission denied\"");
     let mut finding = finding.at(place_of(first));
     if is_note {

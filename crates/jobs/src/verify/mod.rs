@@ -50,9 +50,6 @@ pub use start::Cause;
 pub(crate) use start::Location;
 pub use start::{Answer, Start};
 
-#[doc(hidden)]
-pub use crate::compat::verify::*;
-
 /// The result of verifying one store.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
@@ -133,8 +130,7 @@ pub const SNAPSHOT_FORMAT: &str = "snapshot";
 ///
 /// # Errors
 /// When the file cannot be read, or the observer stops the job.
-#[doc(hidden)]
-pub fn verify_state_file(
+pub(crate) fn verify_state_file(
     fs: &Arc<dyn Fs>,
     path: &Path,
     level: Level,
@@ -175,7 +171,8 @@ pub fn verify_state_file(
 }
 
 /// Verifies an opened store: first its files and snapshots, then every entry and the rules of Raft.
-pub(crate) fn read(
+#[doc(hidden)]
+pub fn read(
     source: Input<'_>,
     level: Level,
     group: Option<&GroupId>,
@@ -209,7 +206,7 @@ pub(crate) fn read(
 
 impl Outcome {
     /// Adds more findings about the store, such as those of [`check_unpacked`](crate::backup::check_unpacked).
-    pub fn add(&mut self, findings: Findings) {
+    pub(crate) fn add(&mut self, findings: Findings) {
         self.findings.merge(findings);
         self.verdict.sound &= self.findings.is_sound();
     }

@@ -141,8 +141,7 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Result<(), Problem> {
         self.refuse_group_of_archive()?;
-        let (archive, provenance) =
-            backup::verify_stream_with_provenance(stream, self.level, observer)?;
+        let (archive, provenance) = backup::verify_stream(stream, self.level, observer)?;
         report.set_provenance(provenance);
         report.findings = archive.all_findings();
         if holds_directory(&archive) {

@@ -7,17 +7,18 @@ use std::sync::LazyLock;
 
 use super::*;
 use crate::event::{Event, Unobserved};
-use crate::model::{Code, EntryKind, Fault, FaultKind, LogIndex, LogState, Severity, SharedBytes};
-use crate::store::Description;
+use crate::model::{
+    Code, EntryKind, FaultKind, Finding, LogIndex, LogState, Severity, SharedBytes,
+};
 use crate::store::memory::{EVERYTHING, MemoryStore, entry, located, place};
-use crate::store::{Format, Profile};
+use crate::store::{Format, Input, Level, Profile, Recognised};
 
-fn description() -> Description {
-    Description::of(Path::new("dir/store"), Format::FastLog)
+fn description() -> Recognised {
+    Recognised::of(Path::new("dir/store"), Format::FastLog)
 }
 
-fn fault(code: Code, offset_bytes: u64) -> Fault {
-    Fault::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(offset_bytes))
+fn fault(code: Code, offset_bytes: u64) -> Finding {
+    Finding::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(offset_bytes))
 }
 
 /// Turns the first entry into a membership, so that `verify` does not report unknown members.
@@ -30,16 +31,22 @@ fn with_membership(mut store: MemoryStore) -> MemoryStore {
     store
 }
 
-fn source<'s>(store: &'s MemoryStore, description: &'s Description) -> Source<'s> {
-    Source { store, description, snapshots: None }
+fn verify(
+    store: &MemoryStore,
+    description: &Recognised,
+    group: Option<&GroupId>,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let input = Input { store, description, snapshots: None };
+    Ok(read(input, Level::Full, group, observer)?.0)
 }
 
 fn verify_all(store: &MemoryStore) -> Outcome {
-    verify(source(store, &description()), &Options::default(), &mut Unobserved).expect("readable")
+    verify(store, &description(), None, &mut Unobserved).expect("readable")
 }
 
 fn codes(outcome: &Outcome) -> Vec<(Code, Severity)> {
-    outcome.findings.kept().map(|fault| (fault.code, fault.severity)).collect()
+    outcome.findings.iter().map(|fault| (fault.code, fault.severity)).collect()
 }
 
 #[test]
@@ -65,7 +72,7 @@ fn a_store_is_sound_with_an_info_but_not_with_a_warning() {
     assert_eq!(codes(&outcome), [(Code::UNSEEN_SNAPSHOT, Severity::Info)]);
     assert!(outcome.verdict.sound);
     let mut torn = with_membership(MemoryStore::of(&[(1, 1)]));
-    torn.checked.faults.push(fault(Code::TORN_WRITE, 9));
+    torn.checked.findings.push(fault(Code::TORN_WRITE, 9));
     torn.checked.torn_bytes = 17;
     let outcome = verify_all(&torn);
     assert_eq!(codes(&outcome), [(Code::TORN_WRITE, Severity::Warning)]);
@@ -76,7 +83,7 @@ fn a_store_is_sound_with_an_info_but_not_with_a_warning() {
 #[test]
 fn damage_that_both_files_and_entries_show_is_reported_once() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1)]));
-    store.checked.faults.push(fault(Code::DAMAGED_DATABASE, 50));
+    store.checked.findings.push(fault(Code::DAMAGED_DATABASE, 50));
     let log = &mut store.group(&GroupId::Unnamed).1;
     log.insert(1, Err(Box::new(fault(Code::DAMAGED_DATABASE, 50))));
     log.insert(1, Err(Box::new(fault(Code::UNDECODABLE, 70))));
@@ -90,11 +97,12 @@ fn damage_that_both_files_and_entries_show_is_reported_once() {
 #[test]
 fn file_damage_is_reported_with_the_index_of_the_affected_entry() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1)]));
-    store.checked.faults.push(fault(Code::DAMAGED_DATABASE, 50));
+    store.checked.findings.push(fault(Code::DAMAGED_DATABASE, 50));
     let lost = fault(Code::DAMAGED_DATABASE, 50).at_index(LogIndex(3)).in_group(&GroupId::Unnamed);
     store.group(&GroupId::Unnamed).1.push(Err(Box::new(lost.clone())));
     let outcome = verify_all(&store);
-    assert_eq!(outcome.findings.kept().collect::<Vec<_>>(), [&lost]);
+    let found: Vec<_> = outcome.findings.iter().cloned().map(Finding::without_remedy).collect();
+    assert_eq!(found, [lost]);
 }
 
 #[test]
@@ -173,14 +181,11 @@ fn only_the_chosen_group_is_verified_and_a_missing_one_is_refused() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1)]));
     let log_with_hole = vec![Ok(located(entry(1, 1))), Ok(located(entry(3, 1)))];
     store.groups.insert(GroupId::named("b"), (LogState::default(), log_with_hole));
-    let only = |group: GroupId| {
-        let options = Options { group: Some(group), ..Options::default() };
-        verify(source(&store, &description()), &options, &mut Unobserved)
-    };
+    let only = |group: GroupId| verify(&store, &description(), Some(&group), &mut Unobserved);
     assert_eq!(codes(&only(GroupId::Unnamed).expect("there")), []);
     let found = only(GroupId::named("b")).expect("there");
-    assert_eq!(found.findings.count(Code::HOLE), 1, "the hole");
-    assert_eq!(found.findings.count(Code::MISSING_TERM), 1, "no current term");
+    assert_eq!(found.findings.with_code(Code::HOLE), 1, "the hole");
+    assert_eq!(found.findings.with_code(Code::MISSING_TERM), 1, "no current term");
     assert_eq!(found.verdict.entries, 2);
     let absent = only(GroupId::named("c")).expect_err("absent");
     let Error::NoSuchGroup { present, .. } = &absent else { panic!("{absent}") };
@@ -192,9 +197,8 @@ fn only_the_chosen_group_is_verified_and_a_missing_one_is_refused() {
 fn leftovers_next_to_the_store_are_findings() {
     let store = with_membership(MemoryStore::of(&[(1, 1)]));
     let mut described = description();
-    described.faults.push(fault(Code::STRAY_FILES, 0));
-    let outcome =
-        verify(source(&store, &described), &Options::default(), &mut Unobserved).expect("readable");
+    described.findings.push(fault(Code::STRAY_FILES, 0));
+    let outcome = verify(&store, &described, None, &mut Unobserved).expect("readable");
     assert_eq!(codes(&outcome), [(Code::STRAY_FILES, Severity::Warning)]);
     assert!(!outcome.verdict.sound);
 }
@@ -215,9 +219,7 @@ fn every_phase_can_be_stopped() {
         }
     }
     let store = with_membership(MemoryStore::of(&[(1, 1), (2, 1)]));
-    let run = |events| {
-        verify(source(&store, &description()), &Options::default(), &mut StopsAfter(events))
-    };
+    let run = |events| verify(&store, &description(), None, &mut StopsAfter(events));
     // Each of the two phases (files, entries) has a start, a progress and a finish event.
     let all_events = 3 + 3;
     for events in 0..all_events {

@@ -102,32 +102,6 @@ pub fn crc32_likely_wrong_byte(difference: u32, len_bytes: u64) -> Option<(u64, 
     find_wrong_byte(IEEE, difference, len_bytes, any_bits)
 }
 
-/// The four bytes that change a CRC-32 by `difference` if they replace four zeros. `later_bytes` is
-/// the number of bytes after those four.
-#[doc(hidden)]
-pub fn crc32_forcing_bytes(difference: u32, later_bytes: u64) -> [u8; 4] {
-    // Each step runs the CRC backwards by one bit. A step is linear, so `matrix` describes it as a
-    // 32 x 32 bit matrix. Repeated squaring yields the matrices for 1, 2, 4, 8 ... steps, so a
-    // gigabyte takes hardly longer than a byte.
-    let (mut steps, mut register) = (later_bytes.saturating_add(4).saturating_mul(8), difference);
-    let mut matrix: [u32; 32] = std::array::from_fn(|bit| before_zero_bit(IEEE, 1 << bit));
-    while steps > 0 {
-        if steps % 2 == 1 {
-            register = multiply(&matrix, register);
-        }
-        matrix = matrix.map(|column| multiply(&matrix, column));
-        steps /= 2;
-    }
-    register.to_le_bytes()
-}
-
-/// Multiplies `register` by a bit matrix. Element `n` of `matrix` is the result for a register in
-/// which only bit `n` is set.
-fn multiply(matrix: &[u32; 32], register: u32) -> u32 {
-    let set_bits = (0u32..32).zip(matrix).filter(|(bit, _)| (register >> *bit) & 1 == 1);
-    set_bits.fold(0, |sum, (_, column)| sum ^ *column)
-}
-
 /// See [`crc32c_wrong_byte`].
 fn wrong_byte(polynomial: u32, difference: u32, len_bytes: u64) -> Option<(u64, u8)> {
     /// Maximum number of candidate errors. Other damage matches a given candidate in one of 2^32
@@ -242,22 +216,6 @@ mod tests {
         let six_wrong_bytes = crc32c_resumed(0, b"123456") ^ crc32c_resumed(0, b"654321");
         assert_eq!(crc32c_wrong_byte(six_wrong_bytes, 6), None);
         assert_eq!(crc32c_wrong_byte(0, 6), None, "no byte is wrong");
-    }
-
-    #[test]
-    fn four_bytes_can_force_a_crc32_to_any_value() {
-        let mut bytes = *b"12345\0\0\0\0abc";
-        let wanted = 0x1234_5678;
-        let sum = crc32(&bytes);
-        bytes[5..9].copy_from_slice(&crc32_forcing_bytes(sum ^ wanted, 3));
-        assert_eq!(crc32(&bytes), wanted);
-        // The registers of a CRC-32 repeat after 2^32 - 1 steps. Going back bit by bit would take
-        // hours here.
-        let far = 1000 * u64::from(u32::MAX);
-        assert_eq!(
-            crc32_forcing_bytes(sum ^ wanted, far + 3),
-            crc32_forcing_bytes(sum ^ wanted, 3)
-        );
     }
 
     #[test]

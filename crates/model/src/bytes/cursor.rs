@@ -1,9 +1,5 @@
 //! A bounds-checked reader for bytes from a file.
 
-use std::path::Path;
-use std::sync::Arc;
-
-use crate::Place;
 use crate::bytes::{BytesError, Overlong, varint};
 
 /// Reads untrusted bytes from front to back, never beyond their end, and tracks their file offset
@@ -54,7 +50,7 @@ impl<'a> Cursor<'a> {
 
     /// Offset of the next byte in the file.
     #[inline]
-    pub fn offset_bytes(&self) -> u64 {
+    pub(crate) fn offset_bytes(&self) -> u64 {
         self.base_offset_bytes.saturating_add(self.position as u64)
     }
 
@@ -74,26 +70,6 @@ impl<'a> Cursor<'a> {
     #[inline]
     pub fn rest(&self) -> &'a [u8] {
         self.bytes.get(self.position..).unwrap_or_default()
-    }
-
-    /// The bytes from position `start` to the cursor; empty if `start` is ahead.
-    #[inline]
-    pub fn since(&self, start: usize) -> &'a [u8] {
-        self.bytes.get(start..self.position).unwrap_or_default()
-    }
-
-    /// The file range of the next `len_bytes` bytes, which need not exist.
-    pub fn place_ahead(&self, file: &Arc<Path>, len_bytes: u64) -> Place {
-        Place { file: Arc::clone(file), offset_bytes: self.offset_bytes(), len_bytes }
-    }
-
-    /// The file range of the bytes from position `start` to the cursor.
-    pub fn place_since(&self, file: &Arc<Path>, start: usize) -> Place {
-        Place {
-            file: Arc::clone(file),
-            offset_bytes: self.base_offset_bytes.saturating_add(start as u64),
-            len_bytes: self.since(start).len() as u64,
-        }
     }
 
     /// Reads `len_bytes` bytes.
@@ -134,7 +110,7 @@ impl<'a> Cursor<'a> {
     /// # Errors
     /// [`BytesError::Bounds`] above the limit, [`BytesError::Short`] above what is left.
     #[inline]
-    pub fn checked_len(
+    pub(crate) fn checked_len(
         &self,
         what: &'static str,
         value: u64,
@@ -165,23 +141,15 @@ impl<'a> Cursor<'a> {
         self.take(what, len_bytes).map(|_| ())
     }
 
-    /// Moves past the next `len_bytes` bytes, and returns a new cursor that can read only those
-    /// bytes.
-    ///
-    /// # Errors
-    /// [`BytesError::Short`] when fewer are left.
-    pub fn sub(&mut self, what: &'static str, len_bytes: usize) -> Result<Cursor<'a>, BytesError> {
-        let base_offset_bytes = self.offset_bytes();
-        let bytes = self.take(what, len_bytes)?;
-        Ok(Cursor::new(bytes, base_offset_bytes))
-    }
-
     /// Reads `N` bytes.
     ///
     /// # Errors
     /// [`BytesError::Short`] when fewer are left.
     #[inline]
-    pub fn array<const N: usize>(&mut self, what: &'static str) -> Result<[u8; N], BytesError> {
+    pub(crate) fn array<const N: usize>(
+        &mut self,
+        what: &'static str,
+    ) -> Result<[u8; N], BytesError> {
         match self.rest().first_chunk::<N>() {
             Some(array) => {
                 self.position += N;
@@ -308,19 +276,11 @@ mod tests {
     }
 
     #[test]
-    fn places_use_file_offsets() {
-        let file: Arc<Path> = Arc::from(Path::new("raft.db"));
+    fn offsets_are_those_of_the_file() {
         let mut cursor = Cursor::new(&[7; 32], 4096);
         cursor.skip("head", 8).unwrap();
-        let start = cursor.position();
         cursor.skip("body", 4).unwrap();
-        assert_eq!(cursor.place_since(&file, start).to_string(), "raft.db @ 4104 + 4");
-        assert_eq!(cursor.place_ahead(&file, 6).to_string(), "raft.db @ 4108 + 6");
-        assert_eq!(cursor.since(start).len(), 4);
-        let mut sub = cursor.sub("part", 5).unwrap();
-        assert_eq!(sub.offset_bytes(), 4108);
-        assert!(sub.u64_be("beyond").is_err());
-        assert_eq!(cursor.offset_bytes(), 4113);
+        assert_eq!(cursor.offset_bytes(), 4108);
     }
 
     #[test]

@@ -1,10 +1,8 @@
 //! The errors of a [`Cursor`](crate::bytes::Cursor), and their conversion to faults.
 
 use std::fmt;
-use std::path::Path;
-use std::sync::Arc;
 
-use crate::{FaultKind, Place};
+use crate::FaultKind;
 
 /// Why a value could not be read. Offsets are relative to the start of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,25 +50,13 @@ pub enum BytesError {
 impl BytesError {
     /// The offset at which the value begins. For [`BytesError::Bounds`], this is the offset just
     /// after the number.
-    pub fn offset_bytes(&self) -> u64 {
+    pub(crate) fn offset_bytes(&self) -> u64 {
         match self {
             BytesError::Short { offset_bytes, .. }
             | BytesError::Bounds { offset_bytes, .. }
             | BytesError::VarintTooLong { offset_bytes, .. }
             | BytesError::VarintOverlong { offset_bytes, .. } => *offset_bytes,
         }
-    }
-
-    /// The file range of the value, or of as much of it as exists. For [`BytesError::Bounds`] this
-    /// is the empty range after the number.
-    pub fn place(&self, file: &Arc<Path>) -> Place {
-        let len_bytes = match self {
-            BytesError::Short { found_bytes, .. }
-            | BytesError::VarintOverlong { found_bytes, .. } => *found_bytes,
-            BytesError::Bounds { .. } => 0,
-            BytesError::VarintTooLong { .. } => crate::bytes::VARINT_LEN_MAX as u64,
-        };
-        Place { file: Arc::clone(file), offset_bytes: self.offset_bytes(), len_bytes }
     }
 }
 
@@ -111,7 +97,6 @@ mod tests {
 
     #[test]
     fn every_error_becomes_a_fault_kind_and_a_place() {
-        let file: Arc<Path> = Arc::from(Path::new("seg"));
         let short = BytesError::Short {
             what: "header",
             offset_bytes: 4096,
@@ -122,7 +107,6 @@ mod tests {
             FaultKind::from(short),
             FaultKind::Short { what: "header", needed_bytes: 64, found_bytes: 10 }
         );
-        assert_eq!(short.place(&file).to_string(), "seg @ 4096 + 10");
         let bounds = BytesError::Bounds { what: "length", offset_bytes: 8, value: 900, limit: 512 };
         assert_eq!(
             FaultKind::from(bounds),
@@ -130,7 +114,6 @@ mod tests {
         );
         let overlong =
             BytesError::VarintOverlong { what: "index", offset_bytes: 3, found_bytes: 2 };
-        assert_eq!(overlong.place(&file).len_bytes, 2);
         assert!(overlong.to_string().contains("index"));
         assert!(overlong.to_string().contains("byte 3"));
     }

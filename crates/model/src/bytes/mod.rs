@@ -21,8 +21,7 @@ mod varint;
 mod zeros;
 
 pub use crc::{
-    Crc32, crc32, crc32_forcing_bytes, crc32_likely_wrong_byte, crc32_wrong_byte, crc32c_before,
-    crc32c_wrong_byte,
+    Crc32, crc32, crc32_likely_wrong_byte, crc32_wrong_byte, crc32c_before, crc32c_wrong_byte,
 };
 #[cfg(feature = "checksums")]
 pub use crc::{Crc64, crc32c_resumed};
@@ -30,8 +29,5 @@ pub use cursor::Cursor;
 pub use error::BytesError;
 pub use le::{u16_at, u32_at, u64_at, u128_at};
 pub use protobuf::{Field, Fields, InvalidMessage, fields, put_bytes, put_number};
-pub use varint::{Overlong, VARINT_LEN_MAX, put_varint, split_varint, varint_len_bytes};
+pub use varint::{Overlong, put_varint, split_varint, varint_len_bytes};
 pub use zeros::{first_nonzero, last_nonzero, set_len};
-
-#[doc(hidden)]
-pub use crate::compat::bytes::*;

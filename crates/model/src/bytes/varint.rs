@@ -2,7 +2,7 @@
 //! byte indicates whether another byte follows.
 
 /// Maximum length of a 64-bit varint, in bytes.
-pub const VARINT_LEN_MAX: usize = 10;
+pub(crate) const VARINT_LEN_MAX: usize = 10;
 
 /// Whether a varint may have more bytes than its value needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -54,7 +54,7 @@ fn judge(state: &LogState, log: &[EntryHead], surroundings: Surroundings) -> Vec
         }
     }
     checker.finish(&mut findings);
-    findings.kept().map(|fault| (fault.code, fault.severity)).collect()
+    findings.iter().map(|fault| (fault.code, fault.severity)).collect()
 }
 
 fn log(pairs: &[(u64, u64)]) -> Vec<EntryHead> {
@@ -152,8 +152,8 @@ fn unreadable_entries_are_not_reported_as_missing() {
     checker.skip_unreadable();
     log(&[(6, 1), (7, 1), (9, 1)]).iter().for_each(|head| checker.check_entry(head, &mut findings));
     checker.finish(&mut findings);
-    assert_eq!(findings.count(Code::HOLE), 1, "only entry 8 is missing");
-    assert_eq!(findings.count(Code::UNSEEN_SNAPSHOT), 0);
+    assert_eq!(findings.with_code(Code::HOLE), 1, "only entry 8 is missing");
+    assert_eq!(findings.with_code(Code::UNSEEN_SNAPSHOT), 0);
 }
 
 #[test]
@@ -275,8 +275,8 @@ fn r110_reports_a_membership_that_is_missing_or_does_not_decode() {
             checker.record_membership(&entry, decoded, &mut findings);
         }
         checker.finish(&mut findings);
-        let found: Vec<Severity> = findings.kept().map(|fault| fault.severity).collect();
-        assert_eq!(findings.count(Code::DOUBTFUL_MEMBERS), findings.total());
+        let found: Vec<Severity> = findings.iter().map(|fault| fault.severity).collect();
+        assert_eq!(findings.with_code(Code::DOUBTFUL_MEMBERS), findings.total());
         found
     };
     assert_eq!(severities(Some(true), true), []);
@@ -379,11 +379,11 @@ fn a_finding_names_group_index_term_and_place() {
         len_bytes: 3,
     };
     checker.check_entry(&EntryHead { place: Some(place.clone()), ..head(2, 8) }, &mut findings);
-    let fault = findings.into_sorted().remove(0);
+    let fault = findings.by_place().remove(0).clone();
     assert_eq!((fault.code, fault.group), (Code::FALLING_TERM, Some(group)));
     assert_eq!((fault.index, fault.term), (Some(LogIndex(2)), Some(Term(8))));
     assert_eq!(fault.place, Some(place));
-    assert_eq!(fault.kind.to_string(), "the term decreases from 9 at index 1 to 8 at index 2");
+    assert_eq!(fault.facts.to_string(), "the term decreases from 9 at index 1 to 8 at index 2");
 }
 
 #[test]
@@ -404,10 +404,10 @@ fn the_expected_and_found_fields_hold_values_and_do_not_repeat_the_message() {
     log.iter().for_each(|head| checker.check_entry(head, &mut findings));
     checker.finish(&mut findings);
     let mut seen = Vec::new();
-    for fault in findings.kept() {
-        let (message, found) = (fault.kind.to_string(), fault.kind.found());
+    for fault in findings.iter() {
+        let (message, found) = (fault.facts.to_string(), fault.facts.found());
         assert_ne!(found.as_ref(), Some(&message), "{}", fault.code);
-        seen.push((fault.code, fault.kind.expected().expect("a rule"), found));
+        seen.push((fault.code, fault.facts.expected().expect("a rule"), found));
         if fault.code == Code::LOW_TERM && message.contains("index 43") {
             assert_eq!((fault.index, fault.term), (Some(LogIndex(43)), Some(Term(2))));
             assert_eq!(fault.place, log[3].place);
@@ -439,7 +439,7 @@ fn a_falling_term_is_a_warning_if_the_program_writes_such_terms() {
         checker.check_entry(&head(1, 2), &mut findings);
         checker.check_entry(&head(2, 1), &mut findings);
         let found: Vec<Severity> = findings
-            .kept()
+            .iter()
             .filter(|fault| fault.code == Code::FALLING_TERM)
             .map(|fault| fault.severity)
             .collect();

@@ -37,7 +37,7 @@ openraft10::declare_raft_types!(
     LeaderId = openraft10::impls::leader_id_std::LeaderId<u64, String>
 );
 
-/// Unpacks the log `name`, and returns what its way back holds before any program has opened it.
+/// Unpacks the log `name`, and returns what its rollback holds before any program has opened it.
 fn unpacked(dir: &Path, name: &str) -> Contents {
     let packed =
         concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/released/6641360-adapters.tar.gz");

@@ -9,7 +9,7 @@ use fastrand::Rng;
 use raftlog_jobs::event::Unobserved;
 use raftlog_jobs::migrate::{LossName, Request};
 use raftlog_jobs::model::Severity;
-use raftlog_jobs::store::{Format, OpenOptions, open::open};
+use raftlog_jobs::store::Format;
 use raftlog_jobs::verify;
 use raftlog_vfs::os::{OsClock, OsFs};
 
@@ -172,17 +172,12 @@ impl Story<'_> {
     }
 
     fn verify(&self) {
-        let opened = open(
-            &self.node.fs,
-            &OsClock,
-            &self.node.log(),
-            &OpenOptions { alone: true, ..OpenOptions::default() },
-        )
-        .unwrap();
-        let outcome =
-            verify::verify((&opened).into(), &verify::Options::default(), &mut Unobserved).unwrap();
+        let mut request = verify::Request::default();
+        request.open.alone = true;
+        let report = request.run(&self.node.fs, &OsClock, &self.node.log(), &mut Unobserved);
+        assert!(report.node.is_some(), "{report:?}");
         let faults: Vec<_> =
-            outcome.findings.kept().filter(|fault| fault.severity == Severity::Error).collect();
+            report.findings.iter().filter(|fault| fault.severity == Severity::Error).collect();
         assert!(faults.is_empty(), "{faults:?}");
     }
 

@@ -14,7 +14,7 @@ use raftlog_vfs::{Clock, OpenMode, Vfs};
 
 /// How long a file stays dirty before the kernel writes it back: Linux's default for
 /// `vm.dirty_expire_centisecs`.
-pub const WRITE_BACK_AFTER: Duration = Duration::from_secs(30);
+pub(crate) const WRITE_BACK_AFTER: Duration = Duration::from_secs(30);
 
 pub(super) struct Machine {
     fs: SimFs,

@@ -25,11 +25,11 @@ use raftlog_vfs::Vfs;
 use raftlog_vfs::sim::SimFs;
 
 use crate::latency::DiskModel;
-use crate::mode::{Flushing, Mode, Order};
+use crate::mode::{Flushing, Mode, Strategy};
 use crate::options::Engine;
 
 pub use load::{Load, LoadSummary, RateSource};
-pub use machine::WRITE_BACK_AFTER;
+pub(crate) use machine::WRITE_BACK_AFTER;
 pub use result::{Crash, ExperimentResult, ModeRun, Progress, Recovery};
 pub use run::DETAILED_SPAN;
 
@@ -105,7 +105,7 @@ pub fn with_default_batch(modes: &[Mode]) -> Vec<Mode> {
     let mut chosen = Vec::new();
     for mode in modes.iter().filter(|mode| mode.flushing == Flushing::Immediate) {
         chosen.push(*mode);
-        if mode.order == Order::MemFirst {
+        if mode.order == Strategy::MemFirst {
             chosen.push(Mode { flushing: Flushing::DEFAULT_BATCH, ..*mode });
         }
     }

@@ -9,11 +9,11 @@ use std::ops::RangeInclusive;
 use crate::check::Check;
 use crate::oracle::history::{History, OpNumber, Promises};
 use crate::oracle::model::{Change, GroupContents, State};
-use raftlog_model::{Entry, GroupId, LogIndex, Order, Term};
+use raftlog_model::{Entry, GroupId, LogIndex, Term};
 
 /// A check that failed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct FailedCheck {
+pub(crate) struct FailedCheck {
     /// The check.
     pub check: Check,
     /// The group concerned; `None` if the failure concerns no single group.
@@ -28,7 +28,7 @@ pub struct FailedCheck {
 
 impl FailedCheck {
     /// A failed check that concerns no single group.
-    pub fn new(check: Check, message: impl Into<String>) -> FailedCheck {
+    pub(crate) fn new(check: Check, message: impl Into<String>) -> FailedCheck {
         FailedCheck { check, group: None, index: None, term: None, message: message.into() }
     }
 
@@ -39,20 +39,14 @@ impl FailedCheck {
         FailedCheck::new(Check::S14, message)
     }
 
-    /// An older name of `lost_after_recovery`.
-    #[doc(hidden)]
-    pub fn lost_life() -> FailedCheck {
-        FailedCheck::lost_after_recovery()
-    }
-
     /// Adds the group.
-    pub fn of(mut self, group: &GroupId) -> FailedCheck {
+    pub(crate) fn of(mut self, group: &GroupId) -> FailedCheck {
         self.group = Some(group.clone());
         self
     }
 
     /// Adds the entry's index and term.
-    pub fn at(mut self, index: LogIndex, term: Option<Term>) -> FailedCheck {
+    pub(crate) fn at(mut self, index: LogIndex, term: Option<Term>) -> FailedCheck {
         self.index = Some(index);
         self.term = term;
         self
@@ -72,7 +66,7 @@ pub(crate) fn judge(
 }
 
 /// Lists the failed checks for `found`, a recovered log that `judge` rejected. Never empty.
-pub fn diagnose(history: &History, promises: &Promises, found: &State) -> Vec<FailedCheck> {
+pub(crate) fn diagnose(history: &History, promises: &Promises, found: &State) -> Vec<FailedCheck> {
     // The log held `states[n]` after `n` operations.
     let states = history.states(OpNumber(0), promises.accepted);
     let states: Vec<State> = states.into_iter().map(|(_, state)| state).collect();
@@ -105,7 +99,7 @@ pub fn diagnose(history: &History, promises: &Promises, found: &State) -> Vec<Fa
     if failed_checks.is_empty() {
         failed_checks.push(inconsistent_groups(history, &matches));
     }
-    failed_checks.order();
+    failed_checks.sort();
     failed_checks.dedup();
     failed_checks
 }

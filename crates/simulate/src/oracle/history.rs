@@ -5,27 +5,24 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use crate::compat::{Actions, changes_of};
 use crate::oracle::model::{Change, Changes, Model, State};
 use crate::oracle::promise::{AckStage, MayLose, ModePromise, RETRY_AFTER};
 use raftlog_model::{GroupId, HardState, LogId, LogIndex};
 
 /// A number of operations. `OpNumber(3)` also stands for the third operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct OpNumber(pub usize);
+pub(crate) struct OpNumber(pub usize);
 
 /// The stable key in which hashicorp/raft keeps its term. Stable keys are the small key-value store
 /// that a log keeps alongside its entries.
-pub const TERM_KEY: &[u8] = b"CurrentTerm";
+pub(crate) const TERM_KEY: &[u8] = b"CurrentTerm";
 /// The stable keys in which hashicorp/raft keeps its vote: the term and the candidate.
-pub const VOTE_KEYS: [&[u8]; 2] = [b"LastVoteTerm", b"LastVoteCand"];
+pub(crate) const VOTE_KEYS: [&[u8]; 2] = [b"LastVoteTerm", b"LastVoteCand"];
 
 /// An operation as its caller saw it.
 #[derive(Clone, Debug)]
 struct Op {
     changes: Changes,
-    /// The same changes, if they were given to the released [`History::accept`]. Otherwise empty.
-    actions: Actions,
     changes_vote: bool,
     changes_term: bool,
     /// When the operation was acknowledged; `None` if it has not been.
@@ -94,7 +91,7 @@ pub struct History {
 /// The promises at one moment: how many operations there were, and how many of them each promise
 /// covers. Each number is a prefix: `OpNumber(3)` covers the first three operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Promises {
+pub(crate) struct Promises {
     /// The time of this moment.
     pub at: Duration,
     /// All operations so far. The log cannot have more after a crash.
@@ -118,7 +115,7 @@ pub struct Promises {
 
 impl Promises {
     /// Operations that must survive a crash.
-    pub fn promised(&self) -> OpNumber {
+    pub(crate) fn promised(&self) -> OpNumber {
         let by_call = self.by_ack.max(self.by_vote).max(self.by_sync);
         by_call.max(self.by_watermark).max(self.by_sight).max(self.by_bound)
     }
@@ -141,12 +138,12 @@ pub struct Loss {
 
 impl History {
     /// The history of an empty log that makes the promises of `mode_promise`.
-    pub fn new(mode_promise: ModePromise) -> History {
+    pub(crate) fn new(mode_promise: ModePromise) -> History {
         History::starting_with(mode_promise, Model::default())
     }
 
     /// Like [`History::new`], for a log that already holds `initial`.
-    pub fn starting_with(mode_promise: ModePromise, initial: Model) -> History {
+    pub(crate) fn starting_with(mode_promise: ModePromise, initial: Model) -> History {
         History {
             mode_promise,
             ops: Vec::new(),
@@ -164,17 +161,17 @@ impl History {
     }
 
     /// What the log holds now.
-    pub fn model(&self) -> &Model {
+    pub(crate) fn model(&self) -> &Model {
         &self.model
     }
 
     /// How many operations have been accepted.
-    pub fn accepted(&self) -> OpNumber {
+    pub(crate) fn accepted(&self) -> OpNumber {
         OpNumber(self.ops.len())
     }
 
     /// Adds an operation, and returns its number.
-    pub(crate) fn accept_changes(&mut self, changes: Changes) -> OpNumber {
+    pub(crate) fn accept(&mut self, changes: Changes) -> OpNumber {
         let (mut changes_vote, mut changes_term) = (false, false);
         for (id, change) in &changes {
             match change {
@@ -196,34 +193,10 @@ impl History {
                 _ => {}
             }
         }
-        self.model.apply_changes(&changes);
+        self.model.apply(&changes);
         self.digests.push(self.model.digest());
-        let actions = Actions::new();
-        self.ops.push(Op { changes, actions, changes_vote, changes_term, acknowledged: None });
+        self.ops.push(Op { changes, changes_vote, changes_term, acknowledged: None });
         self.accepted()
-    }
-
-    /// Adds an operation of the released type, and returns its number.
-    pub fn accept(&mut self, actions: Actions) -> OpNumber {
-        let number = self.accept_changes(changes_of(&actions));
-        if let Some(op) = self.ops.last_mut() {
-            op.actions = actions;
-        }
-        number
-    }
-
-    /// The operation that [`History::accept`] added at the zero-based `position`, and when it was
-    /// acknowledged.
-    pub fn op(&self, position: usize) -> Option<(&Actions, Option<Duration>)> {
-        self.ops.get(position).map(|op| (&op.actions, op.acknowledged))
-    }
-
-    /// Removes the last operation, because the log refused it.
-    pub fn take_back(&mut self) {
-        if self.ops.pop().is_some() {
-            self.digests.pop();
-            self.model = self.model_after(self.accepted());
-        }
     }
 
     /// Removes all operations after the last acknowledged one, because one of them failed. The
@@ -241,36 +214,36 @@ impl History {
     }
 
     /// Records that operation `op` was acknowledged at `now`.
-    pub fn acknowledge(&mut self, op: OpNumber, now: Duration) {
+    pub(crate) fn acknowledge(&mut self, op: OpNumber, now: Duration) {
         if let Some(op) = op.0.checked_sub(1).and_then(|at| self.ops.get_mut(at)) {
             op.acknowledged.get_or_insert(now);
         }
     }
 
     /// Records that a sync or close returned, covering all operations through `op`.
-    pub fn synced(&mut self, op: OpNumber) {
+    pub(crate) fn synced(&mut self, op: OpNumber) {
         self.synced = self.synced.max(op);
     }
 
     /// Records that the log reported all operations through `op` as durable.
-    pub fn record_reported_durable(&mut self, op: OpNumber) {
+    pub(crate) fn record_reported_durable(&mut self, op: OpNumber) {
         self.watermark = self.watermark.max(op);
     }
 
     /// Records that a reader saw all operations through `op`, in a mode that shows readers only
     /// durable operations.
-    pub fn seen(&mut self, op: OpNumber) {
+    pub(crate) fn seen(&mut self, op: OpNumber) {
         self.seen = self.seen.max(op);
     }
 
     /// Records the start of a call to the log.
-    pub fn call_begins(&mut self) {
+    pub(crate) fn call_begins(&mut self) {
         self.longest_call = self.longest_flush();
         self.busy = Some(Duration::ZERO);
     }
 
     /// Records that the log is being opened, which does not count towards the duration of a flush.
-    pub fn opening_begins(&mut self) {
+    pub(crate) fn opening_begins(&mut self) {
         self.longest_call = self.longest_flush();
         self.busy = None;
     }
@@ -291,17 +264,17 @@ impl History {
     }
 
     /// Records that the disk was busy for `time`.
-    pub fn disk_took(&mut self, time: Duration) {
+    pub(crate) fn disk_took(&mut self, time: Duration) {
         self.busy = self.busy.map(|busy| busy + time);
     }
 
     /// The longest time that a flush took on this disk.
-    pub fn longest_flush(&self) -> Duration {
+    pub(crate) fn longest_flush(&self) -> Duration {
         self.longest_call.max(self.busy.unwrap_or_default())
     }
 
     /// What must survive a power cut at `now`, and what must survive a process kill.
-    pub fn promises(&self, now: Duration) -> (Promises, Promises) {
+    pub(crate) fn promises(&self, now: Duration) -> (Promises, Promises) {
         let power = self.promises_allowing(self.mode_promise.power, now);
         let mut kill = self.promises_allowing(self.mode_promise.kill, now);
         kill.by_bound = kill.by_bound.max(power.by_bound);
@@ -362,7 +335,7 @@ impl History {
     /// The largest number of operations, from `min` to `max`, after which the log has this digest;
     /// `None` if there is no such number. If the digest is that of a log in which failed operations
     /// reached the disk, the result counts only the successful operations before them.
-    pub fn last_count_with_digest(
+    pub(crate) fn last_count_with_digest(
         &self,
         digest: u128,
         min: OpNumber,
@@ -375,7 +348,7 @@ impl History {
     }
 
     /// Whether the log has this digest after `op` operations.
-    pub fn has_digest_after(&self, op: OpNumber, digest: u128) -> bool {
+    pub(crate) fn has_digest_after(&self, op: OpNumber, digest: u128) -> bool {
         self.digests.get(op.0) == Some(&digest)
     }
 
@@ -383,21 +356,21 @@ impl History {
     /// the log never had this digest. The log may have had the same digest after several different
     /// numbers of operations. The result is then the lowest of these numbers that is at least
     /// `self.seen`. If all of them are below `self.seen`, the result is the highest.
-    pub fn surely_seen(&self, digest: u128) -> Option<OpNumber> {
+    pub(crate) fn surely_seen(&self, digest: u128) -> Option<OpNumber> {
         let all = 0..self.digests.len();
         let mut possible = all.map(OpNumber).filter(|op| self.has_digest_after(*op, digest));
         possible.clone().find(|op| *op >= self.seen).or_else(|| possible.next_back())
     }
 
     /// What the log holds after `op` operations. Replays the history from the start.
-    pub fn state_after(&self, op: OpNumber) -> State {
+    pub(crate) fn state_after(&self, op: OpNumber) -> State {
         self.model_after(op).state()
     }
 
     /// Like [`History::state_after`], but more operations can be applied to the result.
-    pub fn model_after(&self, op: OpNumber) -> Model {
+    pub(crate) fn model_after(&self, op: OpNumber) -> Model {
         let mut model = self.initial.clone();
-        self.ops.iter().take(op.0).for_each(|op| model.apply_changes(&op.changes));
+        self.ops.iter().take(op.0).for_each(|op| model.apply(&op.changes));
         model
     }
 
@@ -407,12 +380,12 @@ impl History {
     }
 
     /// What the log holds after each number of operations from `min` to `max`.
-    pub fn states(&self, min: OpNumber, max: OpNumber) -> Vec<(OpNumber, State)> {
+    pub(crate) fn states(&self, min: OpNumber, max: OpNumber) -> Vec<(OpNumber, State)> {
         let mut model = self.model_after(min);
         let mut states = vec![(min, model.state())];
         let later = self.ops.iter().enumerate().skip(min.0);
         for (position, op) in later.take(max.0.saturating_sub(min.0)) {
-            model.apply_changes(&op.changes);
+            model.apply(&op.changes);
             states.push((OpNumber(position + 1), model.state()));
         }
         states
@@ -445,7 +418,7 @@ impl History {
     /// The acknowledged operations that are lost in a crash at the moment that `promises`
     /// describes. There is one item for every possible outcome: item `n` is the loss if the first
     /// `n` operations survive.
-    pub fn losses(&self, promises: &Promises) -> Vec<Loss> {
+    pub(crate) fn losses(&self, promises: &Promises) -> Vec<Loss> {
         // For each operation, the group of each of its entries that is still in the log.
         let mut groups_of_entries = vec![Vec::new(); self.ops.len()];
         for (group, entries) in self.appending_op_positions(promises.acknowledged) {
@@ -478,24 +451,13 @@ impl History {
 
     /// The acknowledged operations that are lost in a crash at the moment that `promises`
     /// describes, if only the first `kept` operations survive.
-    pub fn loss(&self, kept: OpNumber, promises: &Promises) -> Loss {
+    pub(crate) fn loss(&self, kept: OpNumber, promises: &Promises) -> Loss {
         self.losses(promises).into_iter().nth(kept.0).unwrap_or_default()
-    }
-
-    /// The groups that lost an entry.
-    #[doc(hidden)]
-    pub fn groups_hit(
-        &self,
-        kept: OpNumber,
-        promises: &Promises,
-    ) -> impl Iterator<Item = &GroupId> {
-        let lost = self.loss(kept, promises).groups;
-        self.model.groups().filter(move |id| lost.contains(*id))
     }
 
     /// How many operations the recovered log `found` contains before the first missing one. This is
     /// used when a recovered log fails a check.
-    pub fn intact_prefix(&self, promises: &Promises, found: &State) -> OpNumber {
+    pub(crate) fn intact_prefix(&self, promises: &Promises, found: &State) -> OpNumber {
         let expected = self.state_after(promises.acknowledged);
         let writers = self.appending_op_positions(promises.acknowledged);
         // A change is missing if its effect is visible in `expected`, but not in `found`.
@@ -561,7 +523,7 @@ mod tests {
         /// Adds one operation that is acknowledged at once.
         fn add_acknowledged(&mut self, changes: Vec<Change>) {
             let changes = changes.into_iter().map(|change| (self.id.clone(), change)).collect();
-            let op = self.history.accept_changes(changes);
+            let op = self.history.accept(changes);
             self.history.acknowledge(op, Duration::from_millis(1));
         }
 
@@ -598,13 +560,8 @@ mod tests {
         assert_eq!((log.loss(1).entries, log.loss(2).entries), (4, 3));
         log.add_acknowledged(vec![Change::Truncate(LogIndex(7))]);
         assert_eq!((log.loss(1).entries, log.loss(2).entries), (2, 1));
-        // If the log refuses the truncation, nothing was removed.
-        log.history.take_back();
-        assert_eq!(log.loss(1).entries, 4);
-        log.add_acknowledged(vec![Change::Compact(LogId { index: LogIndex(8), term: Term(1) })]);
+        log.add_acknowledged(vec![Change::Compact(LogId { index: LogIndex(6), term: Term(1) })]);
         assert_eq!(log.loss(1).entries, 0);
-        let promises = log.promises();
-        assert_eq!(log.history.groups_hit(OpNumber(1), &promises).count(), 0);
         assert!(!log.loss(1).window.is_zero(), "the operations are lost all the same");
     }
 
@@ -636,8 +593,8 @@ mod tests {
         let mut failed = log.history.model().clone();
         let entry = next_entry(failed.group(&log.id).expect("there"));
         let changes = vec![(log.id.clone(), Change::Append(vec![entry]))];
-        failed.apply_changes(&changes);
-        log.history.accept_changes(changes);
+        failed.apply(&changes);
+        log.history.accept(changes);
         assert_eq!(log.history.take_back_unanswered_after(OpNumber(0)), 1);
         log.append(2);
         // The log held two successful operations and the failed one. Once a third successful

@@ -10,18 +10,8 @@ mod history;
 mod model;
 mod promise;
 
-pub use crate::compat::{Action, Actions};
-pub(crate) use diagnosis::judge;
-pub use diagnosis::{FailedCheck, diagnose};
-pub(crate) use history::Loss;
-pub use history::{History, OpNumber, Promises, TERM_KEY, VOTE_KEYS};
-pub(crate) use model::{Change, Changes, digest_of};
-pub use model::{GroupContents, Model, State};
-#[doc(hidden)]
-pub use model::{GroupTag, entry_mark, state_mark};
-pub use promise::{
-    AckStage, Age, MayLose, ModePromise, SYNC_INTERVAL, promise_of, raft_fastlog_row,
-};
-
-#[doc(hidden)]
-pub use crate::compat::oracle::*;
+pub(crate) use diagnosis::{FailedCheck, judge};
+pub(crate) use history::{History, Loss, OpNumber, Promises, TERM_KEY, VOTE_KEYS};
+pub(crate) use model::{Change, Changes, GroupContents, Model, State, digest_of};
+pub(crate) use promise::raft_fastlog_row;
+pub use promise::{AckStage, Age, MayLose, ModePromise, SYNC_INTERVAL, promise_of};

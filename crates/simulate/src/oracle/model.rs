@@ -98,7 +98,7 @@ pub struct Model {
 
 impl Model {
     /// Applies an operation.
-    pub(crate) fn apply_changes(&mut self, changes: &Changes) {
+    pub(crate) fn apply(&mut self, changes: &Changes) {
         for (id, change) in changes {
             self.state.entry(id.clone()).or_default().apply(change);
         }
@@ -106,7 +106,7 @@ impl Model {
 
     /// Whether a log would accept the operation: each change must be possible after the changes
     /// before it.
-    pub(crate) fn admits_changes(&self, changes: &Changes) -> bool {
+    pub(crate) fn admits(&self, changes: &Changes) -> bool {
         let mut copy = self.state.clone();
         changes.iter().all(|(id, change)| {
             let is_possible = match copy.get(id) {
@@ -119,41 +119,41 @@ impl Model {
     }
 
     /// The digest of the log.
-    pub fn digest(&self) -> u128 {
+    pub(crate) fn digest(&self) -> u128 {
         digest_of(&self.state)
     }
 
     /// Everything that the log holds.
-    pub fn state(&self) -> State {
+    pub(crate) fn state(&self) -> State {
         self.state.clone()
     }
 
     /// What a group holds.
-    pub fn group(&self, id: &GroupId) -> Option<&GroupContents> {
+    pub(crate) fn group(&self, id: &GroupId) -> Option<&GroupContents> {
         self.state.get(id)
     }
 
     /// The groups, ascending.
-    pub fn groups(&self) -> impl ExactSizeIterator<Item = &GroupId> {
+    pub(crate) fn groups(&self) -> impl ExactSizeIterator<Item = &GroupId> {
         self.state.keys()
     }
 }
 
 impl GroupContents {
     /// The index that the next entry gets.
-    pub fn next(&self) -> LogIndex {
+    pub(crate) fn next(&self) -> LogIndex {
         let first = self.state.compacted.map_or(1, |id| id.index.0.saturating_add(1));
         let after_last = self.entries.last().map(|entry| entry.index.0.saturating_add(1));
         LogIndex(after_last.unwrap_or(first))
     }
 
     /// Index and term of the entry at an index, if there is one.
-    pub fn id_at(&self, index: LogIndex) -> Option<LogId> {
+    pub(crate) fn id_at(&self, index: LogIndex) -> Option<LogId> {
         self.entry(index).map(Entry::id)
     }
 
     /// Whether the group contains exactly this entry.
-    pub fn holds(&self, entry: &Entry) -> bool {
+    pub(crate) fn holds(&self, entry: &Entry) -> bool {
         self.entry(entry.index) == Some(entry)
     }
 
@@ -250,24 +250,3 @@ pub fn digest_of(log: &impl Hash) -> u128 {
 
 // raftlog itself does not use the following digests. They and the unused `_buffer` argument are
 // kept so that other users of this crate still compile.
-
-/// A digest of a group name.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct GroupTag(u128);
-
-impl GroupTag {
-    /// The digest of a name.
-    pub fn of(group: &GroupId) -> GroupTag {
-        GroupTag(digest_of(group))
-    }
-}
-
-/// A digest of an entry in its group.
-pub fn entry_mark(group: GroupTag, entry: &Entry, _buffer: &mut Vec<u8>) -> u128 {
-    digest_of(&(group, entry))
-}
-
-/// A digest of a group's state.
-pub fn state_mark(group: GroupTag, state: &LogState, _buffer: &mut Vec<u8>) -> u128 {
-    digest_of(&(group, state))
-}

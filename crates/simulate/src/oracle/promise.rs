@@ -1,5 +1,5 @@
 //! What FastLog promises in each mode: when it acknowledges an operation, and which acknowledged
-//! operations a crash may lose. A mode is a durability level, a strategy ([`Order`]) and a flush
+//! operations a crash may lose. A mode is a durability level, a strategy ([`Strategy`]) and a flush
 //! policy.
 //!
 //! FastLog computes the same promises in its `policy` module. This independent version is a
@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use crate::mode::{Flushing, Mode, Order};
+use crate::mode::{Flushing, Mode, Strategy};
 use raftlog_model::Durability;
 
 /// Time from the start of one sync to the start of the next at durability level 0.
@@ -52,7 +52,7 @@ pub struct Age {
 
 impl Age {
     /// The age if a flush takes `flush` and a sync takes `sync`.
-    pub fn bound(&self, flush: Duration, sync: Duration) -> Duration {
+    pub(crate) fn bound(&self, flush: Duration, sync: Duration) -> Duration {
         let window = if self.window { SYNC_INTERVAL.max(sync) + sync } else { Duration::ZERO };
         self.fixed + flush * self.flushes + window
     }
@@ -90,7 +90,7 @@ pub struct ModePromise {
 /// What `mode` promises if `queue_entries` entries may wait to be flushed.
 pub fn promise_of(mode: &Mode, queue_entries: u32) -> ModePromise {
     use Durability::{High, Low, Mid};
-    use Order::{DiskFirst, MemFirst};
+    use Strategy::{DiskFirst, MemFirst};
     // How many entries may wait in memory, and how long they may wait before a flush is due.
     let (entries, interval) = match mode.flushing {
         Flushing::Immediate => (queue_entries, Duration::ZERO),
@@ -128,7 +128,7 @@ pub fn promise_of(mode: &Mode, queue_entries: u32) -> ModePromise {
 
 /// What tidwall/raft-fastlog promises at a level: it syncs every change (1), or about once a second
 /// (0), or only when it is closed (-1). It treats votes like entries.
-pub fn raft_fastlog_row(durability: Durability) -> ModePromise {
+pub(crate) fn raft_fastlog_row(durability: Durability) -> ModePromise {
     let queue_entries = 0;
     let promise = promise_of(&Mode { durability, ..Mode::default() }, queue_entries);
     ModePromise { vote: promise.ack, ..promise }
@@ -170,14 +170,11 @@ mod tests {
             interval: Duration::from_millis(ms),
         };
         let flushings = [Flushing::Immediate, batch(1, 0), batch(8, 20), batch(1000, 100)];
-        let modes = Mode::grid(&Durability::ALL, &Order::ALL, &flushings);
+        let modes = Mode::grid(&Durability::ALL, &Strategy::ALL, &flushings);
         assert_eq!(modes.len(), 24);
         for mode in modes {
             for queue in [1, 4, 1024] {
-                let strategy = match mode.order {
-                    Order::DiskFirst => Strategy::DiskFirst,
-                    Order::MemFirst => Strategy::MemFirst,
-                };
+                let strategy = mode.order;
                 let flush = match mode.flushing {
                     Flushing::Immediate => Flush::Immediate,
                     Flushing::Batch { threshold_entries, interval } => {

@@ -102,7 +102,7 @@ fn promises_hold_on_every_disk_and_with_writes_past_the_page_cache() {
 fn promises_hold_with_entries_in_memory_and_a_reader_after_every_step() {
     for (seed, mode) in (2000..).zip(Mode::all()) {
         let log = LogOptions { memory: Memory::EAGER, ..options(mode) };
-        let mut run = Run::new(&SimFs::new(Profile::StrictPosix), mode, log, NO_TIME);
+        let mut run = Run::new(&SimFs::new(Profile::StrictPosix), mode, log.clone(), NO_TIME);
         let steps = plan(Seed(seed), &Shape::usual(amount(24, 100)));
         run.run_steps_and_read(&steps, super::assert_reads_agree).expect("nothing fails");
         explore(&Record { log, ..run.finish() }, mode, seed, few_images(Torn::No));
@@ -248,7 +248,9 @@ fn a_default_simulation_finds_nothing() {
     let options = Options { points: Some(4), images: 4, faults: false, ..Options::default() };
     let clock = raftlog_vfs::sim::SimClock::new();
     let mut unobserved = raftlog_model::event::Unobserved;
-    let outcome = crate::simulate(&options, &clock, &mut unobserved, &mut |_| {});
+    let outcome =
+        crate::simulate(&options, &clock, &mut unobserved, &mut |_| {}, crate::Cases::Described)
+            .outcome;
     assert!(outcome.result.complete && outcome.result.modes.len() == 12);
     // S08 is a lost vote. That is a warning at durability -1, which does not promise to keep votes.
     // At the other levels it is an error.

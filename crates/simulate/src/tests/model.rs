@@ -55,7 +55,7 @@ impl LogAndModel {
 
     fn do_step(&mut self, step: &Step) {
         for changes in step.operations() {
-            self.model.apply_changes(changes);
+            self.model.apply(changes);
             match changes.as_slice() {
                 [(id, Change::Create)] => drop(self.log().create_group(id).expect("created")),
                 _ => {
@@ -159,7 +159,7 @@ proptest! {
         for (id, held) in both.model.state() {
             let changes = vec![(id, Change::Append(vec![next_entry(&held)]))];
             log.write(engine::encode(&log, &changes).expect("fits")).expect("written");
-            both.model.apply_changes(&changes);
+            both.model.apply(&changes);
         }
         log.sync().expect("synced");
         drop(log);

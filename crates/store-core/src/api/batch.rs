@@ -9,7 +9,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Entries, Located, StoreError};
-use raftlog_model::{Entry, EntryRanges, EntryRef, Fault, FlatEntry, GroupId, Place, SharedBytes};
+use raftlog_model::{
+    Entry, EntryRanges, EntryRef, Finding, FlatEntry, GroupId, Place, SharedBytes,
+};
 
 /// A batch whose entries have at least this many bytes is full.
 pub(crate) const BATCH_BYTES: usize = 1 << 20;
@@ -24,7 +26,7 @@ pub type Batches<'s> = Box<dyn FnMut(&mut EntryBatch) -> bool + Send + 's>;
 pub type BatchListener<'l> = dyn FnMut(&GroupId, &mut EntryBatch) + 'l;
 
 /// Batches for a reader that builds an [`Entry`] for each item.
-pub fn batches_of(mut entries: Entries<'_>) -> Batches<'_> {
+pub(crate) fn batches_of(mut entries: Entries<'_>) -> Batches<'_> {
     Box::new(move |batch| {
         while !batch.is_full() {
             let Some(item) = entries.next() else { return true };
@@ -54,7 +56,7 @@ pub struct EntryBatch {
     /// The file of the entries from a position on; `None` if the reader reports no places.
     files: Vec<(usize, Option<Arc<Path>>)>,
     /// The [`Located::faults`] of the entries, by position.
-    faults: Vec<(usize, Fault)>,
+    faults: Vec<(usize, Finding)>,
     errors: VecDeque<(usize, StoreError)>,
     content_bytes: usize,
 }
@@ -125,7 +127,7 @@ impl EntryBatch {
     }
 
     /// Empties the batch, and keeps its own memory.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.slots.clear();
         self.buffers.clear();
         self.files.clear();
@@ -235,7 +237,7 @@ impl EntryBatch {
     }
 
     /// All entries as owned values, which share the batch's buffers.
-    pub fn owned_entries(&self) -> impl DoubleEndedIterator<Item = Entry> {
+    pub(crate) fn owned_entries(&self) -> impl DoubleEndedIterator<Item = Entry> {
         self.slots.iter().map(|slot| self.owned(slot))
     }
 
@@ -257,7 +259,7 @@ impl EntryBatch {
     }
 
     /// The faults of the entries at `positions`.
-    pub fn faults(&self, positions: Range<usize>) -> impl Iterator<Item = &Fault> {
+    pub fn faults(&self, positions: Range<usize>) -> impl Iterator<Item = &Finding> {
         let before = self.faults.partition_point(|(position, _)| *position < positions.start);
         let later = self.faults.iter().skip(before);
         later.take_while(move |(position, _)| *position < positions.end).map(|(_, fault)| fault)

@@ -1,6 +1,6 @@
 //! How thoroughly a store is checked, and the result.
 
-use raftlog_model::{Fault, Finding, Remedy};
+use raftlog_model::Finding;
 
 /// How thoroughly a store is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,30 +38,6 @@ pub const ENCRYPTED_PAYLOADS: &str = "encrypted payloads";
 /// The result of checking a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checked {
-    /// The faults, in the order in which they were found.
-    pub faults: Vec<Fault>,
-    /// Bytes that were checked.
-    pub checked_bytes: u64,
-    /// Bytes of interrupted writes.
-    pub torn_bytes: u64,
-    /// Counts under format-specific names: ("pages", 128), ("segments", 17), ...
-    pub counts: Vec<(&'static str, u64)>,
-}
-
-impl Checked {
-    /// Merges in the result of checking another part of the store.
-    pub fn add(&mut self, part: Checked) {
-        self.faults.extend(part.faults);
-        self.checked_bytes = self.checked_bytes.saturating_add(part.checked_bytes);
-        self.torn_bytes = self.torn_bytes.saturating_add(part.torn_bytes);
-        add_counts(&mut self.counts, part.counts);
-    }
-}
-
-/// What [`Store::examine`](crate::api::Store::examine) has found.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
-pub struct Examined {
     /// In the order in which they were found.
     pub findings: Vec<Finding>,
     /// Bytes that were checked.
@@ -71,7 +47,18 @@ pub struct Examined {
     /// Counts under format-specific names: ("pages", 128), ("segments", 17), ...
     pub counts: Vec<(&'static str, u64)>,
     /// What the database beside the log holds, if all of it was read and is sound.
+    #[doc(hidden)]
     pub state: Option<StateMark>,
+}
+
+impl Checked {
+    /// Merges in the result for another part of the store.
+    pub(crate) fn add(&mut self, part: Checked) {
+        self.findings.extend(part.findings);
+        self.checked_bytes = self.checked_bytes.saturating_add(part.checked_bytes);
+        self.torn_bytes = self.torn_bytes.saturating_add(part.torn_bytes);
+        add_counts(&mut self.counts, part.counts);
+    }
 }
 
 /// What a node's state database is compared by.
@@ -117,29 +104,6 @@ impl LogOrigin {
         let (is_restored, is_other_restored) = self.is_restored.zip(other.is_restored)?;
         (is_restored != is_other_restored).then_some(false)
     }
-}
-
-#[doc(hidden)]
-impl Examined {
-    /// The result of a check of bytes, each fault with what `remedy` says about it.
-    pub fn of(checked: Checked, remedy: impl Fn(&Fault) -> Option<Remedy>) -> Examined {
-        let Checked { faults, checked_bytes, torn_bytes, counts } = checked;
-        let findings = faults.into_iter().map(|fault| finding_of(fault, &remedy)).collect();
-        Examined { findings, checked_bytes, torn_bytes, counts, state: None }
-    }
-
-    /// Merges in the result for another part of the store.
-    pub fn add(&mut self, part: Examined) {
-        self.findings.extend(part.findings);
-        self.checked_bytes = self.checked_bytes.saturating_add(part.checked_bytes);
-        self.torn_bytes = self.torn_bytes.saturating_add(part.torn_bytes);
-        add_counts(&mut self.counts, part.counts);
-    }
-}
-
-pub(super) fn finding_of(fault: Fault, remedy: impl Fn(&Fault) -> Option<Remedy>) -> Finding {
-    let remedy = remedy(&fault);
-    Finding::from(fault).with_remedy(remedy)
 }
 
 fn add_counts(counts: &mut Vec<(&'static str, u64)>, more: Vec<(&'static str, u64)>) {

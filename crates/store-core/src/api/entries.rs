@@ -1,7 +1,7 @@
 //! Entries as readers return them.
 
 use crate::api::StoreError;
-use raftlog_model::{Entry, EntryHead, Fault, HeadRun, Place};
+use raftlog_model::{Entry, EntryHead, Finding, HeadRun, Place};
 
 /// An entry with its location in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,7 +12,7 @@ pub struct Located {
     pub place: Option<Place>,
     /// Faults that did not prevent the entry from being read, for example an index that differs
     /// from its key. Empty for a sound entry.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
 }
 
 impl Located {
@@ -28,7 +28,7 @@ pub struct LocatedHead {
     /// The entry without contents.
     pub head: EntryHead,
     /// See [`Located::faults`].
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
 }
 
 /// An iterator over entries in index order. An `Err(StoreError::Fault)` stands for one damaged

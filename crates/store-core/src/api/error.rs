@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, IoError, LogIndex, Place};
+use raftlog_model::{Code, Fault, Finding, GroupId, IndexRange, IoError, LogIndex, Place};
 use raftlog_vfs::Holder;
 
 /// The message for a path that does not exist.
@@ -15,13 +15,13 @@ pub enum StoreError {
     #[error(transparent)]
     Io(#[from] IoError),
     /// The data is damaged or invalid.
-    #[error("{0}")]
-    Fault(Box<Fault>),
+    #[error("{}", with_precautions(.0))]
+    Fault(Box<Finding>),
     /// The data is so damaged that the log cannot be told apart from other data.
-    #[error("{fault}")]
+    #[error("{}", with_precautions(fault))]
     Hidden {
         /// What is wrong with the data.
-        fault: Box<Fault>,
+        fault: Box<Finding>,
         /// The parts of the file that could be the log, and how to choose one, as lines of text.
         seen: Vec<String>,
     },
@@ -51,7 +51,7 @@ pub enum StoreError {
         /// What is not supported, one line.
         what: String,
         /// What the operator can do, one line.
-        way_out: String,
+        next_step: String,
     },
     /// There are several candidates, and the operator has to choose.
     #[error("{}: {what}", path.display())]
@@ -76,7 +76,7 @@ pub enum StoreError {
         /// The reason, one line.
         what: String,
         /// What the operator can do, one line.
-        way_out: String,
+        next_step: String,
     },
 }
 
@@ -93,7 +93,7 @@ pub enum Choice {
 
 impl StoreError {
     /// Turns `Hidden` into a plain `Fault`, for callers that cannot choose among its candidates.
-    pub fn without_candidates(self) -> StoreError {
+    pub(crate) fn without_candidates(self) -> StoreError {
         match self {
             StoreError::Hidden { fault, .. } => StoreError::Fault(fault),
             other => other,
@@ -101,10 +101,21 @@ impl StoreError {
     }
 }
 
-impl From<Fault> for StoreError {
-    fn from(fault: Fault) -> Self {
+impl From<Finding> for StoreError {
+    fn from(fault: Finding) -> Self {
         StoreError::Fault(Box::new(fault))
     }
+}
+
+impl From<Fault> for StoreError {
+    fn from(fault: Fault) -> Self {
+        Finding::from(fault).into()
+    }
+}
+
+/// The text of an error has no steps, so it must include the precautions.
+fn with_precautions(finding: &Finding) -> Finding {
+    finding.clone().without_remedy()
 }
 
 fn describe_holder(holder: &Holder) -> String {
@@ -125,22 +136,6 @@ pub fn io_error(action: &'static str, path: &Path) -> impl FnOnce(std::io::Error
 /// The indexes from `first` to `last`; `None` if `last` is lower than `first`.
 pub fn indexes(first: u64, last: u64) -> Option<IndexRange> {
     IndexRange::new(LogIndex(first), LogIndex(last))
-}
-
-/// A fault described in one line.
-pub fn fault_with_message(code: Code, found: impl Into<String>) -> Fault {
-    Fault::new(code, FaultKind::Note { found: found.into() })
-}
-
-/// A fault described in one line, with the expected value.
-pub fn fault_with_expected(
-    code: Code,
-    message: impl Into<String>,
-    expected: impl Into<String>,
-    found: Option<String>,
-) -> Fault {
-    let (message, expected) = (message.into(), expected.into());
-    Fault::new(code, FaultKind::Broken { message, expected, found })
 }
 
 /// Rejects any named group with `NotFound`. Used by stores that only have the unnamed group.
@@ -165,14 +160,9 @@ pub fn place_of(path: &Path) -> Place {
     Place { file: path.into(), offset_bytes: 0, len_bytes: 0 }
 }
 
-/// The fault (R117) for a file or directory that is next to a store but not part of it.
-pub fn leftover_fault(path: &Path, len_bytes: u64, explanation: &str) -> Fault {
+/// The finding (R117) for a file or directory that is next to a store but not part of it.
+pub fn leftover(path: &Path, len_bytes: u64, explanation: &str) -> Finding {
     let found = format!("{}: {explanation}", path.display());
     let place = Place { file: path.into(), offset_bytes: 0, len_bytes };
-    Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(place)
-}
-
-/// [`leftover_fault`] as a finding.
-pub fn leftover(path: &Path, len_bytes: u64, explanation: &str) -> raftlog_model::Finding {
-    leftover_fault(path, len_bytes, explanation).into()
+    Finding::note(Code::STRAY_FILES, found).at(place)
 }

@@ -5,8 +5,8 @@
 
 use std::ops::ControlFlow;
 
-use crate::api::{Located, StoreError, fault_with_message};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Place, Severity};
+use crate::api::{Located, StoreError};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, Place, Severity};
 
 /// Unreadable bytes are reported as damage once this many calls of [`Follow::look`] have found
 /// them. Until then, they may be a write in progress.
@@ -27,7 +27,8 @@ pub enum PollOutcome {
 }
 
 /// Receives entries as they become readable, and a fault for each entry that cannot be read.
-pub type FollowVisit<'v> = dyn FnMut(&GroupId, Result<Located, Box<Fault>>) -> ControlFlow<()> + 'v;
+pub type FollowVisit<'v> =
+    dyn FnMut(&GroupId, Result<Located, Box<Finding>>) -> ControlFlow<()> + 'v;
 
 /// A cursor that polls a growing store for new entries.
 pub trait Follow {
@@ -46,11 +47,11 @@ pub trait Follow {
 }
 
 /// The fault for entries that were deleted before they could be read, or that never existed (R101).
-pub fn skipped(group: &GroupId, first: LogIndex, last: LogIndex) -> Fault {
+pub fn skipped(group: &GroupId, first: LogIndex, last: LogIndex) -> Finding {
     let entries = IndexRange::new(first, last).map(IndexRange::words).unwrap_or_default();
     let found = format!(
         "skipped {entries}: they were compacted before raftlog read them, or never written"
     );
-    let fault = fault_with_message(Code::HOLE, found).in_group(group);
+    let fault = Finding::note(Code::HOLE, found).in_group(group);
     fault.at_index(first).as_severity(Severity::Info)
 }

@@ -19,17 +19,13 @@ mod view;
 pub use self::redb::{Names, RedbFormat, RedbOrigin, RedbSchema};
 #[doc(hidden)]
 pub use self::redb::{PrintedLayout, Unread};
+pub(crate) use batch::batches_of;
 #[doc(hidden)]
-pub use batch::{BatchListener, Batches, EntryBatch, FileBytes, batches_of};
-pub use check::{
-    Checked, ENCRYPTED_PAYLOADS, Examined, Level, LogOrigin, SUPERSEDED_RECORDS, StateMark,
-};
+pub use batch::{BatchListener, Batches, EntryBatch, FileBytes};
+pub use check::{Checked, ENCRYPTED_PAYLOADS, Level, LogOrigin, SUPERSEDED_RECORDS, StateMark};
 pub use entries::{Entries, HeadPiece, HeadRuns, Heads, Located, LocatedHead};
 pub use error::{Choice, NO_SUCH_PATH, StoreError};
-pub use error::{
-    describe_group, fault_with_expected, fault_with_message, indexes, io_error, leftover,
-    leftover_fault, place_of, reject_named_group,
-};
+pub use error::{describe_group, indexes, io_error, leftover, place_of, reject_named_group};
 pub use format::{Barrier, Format};
 pub use opening::{OpeningStep, OpeningWatch, unwatched};
 pub use options::{OpenOptions, Reading, SinkOptions};

@@ -27,15 +27,19 @@ pub fn unsupported(place: &Place, what: &str, expected: &str, found: &str) -> St
 pub fn checked_entry_error(error: StoreError) -> StoreError {
     match &error {
         StoreError::Fault(fault) if fault.code == Code::UNDECODABLE => {
-            fault.place.as_ref().map(|place| not_understood(place, &fault.kind)).unwrap_or(error)
+            fault.place.as_ref().map(|place| not_understood(place, &fault.facts)).unwrap_or(error)
         }
         _ => error,
     }
 }
 
-const WAY_OUT: &str = "the checksum is valid, so this is not damage. Read this log with the \
+const NEXT_STEP: &str = "the checksum is valid, so this is not damage. Read this log with the \
     application that wrote it; it can still be backed up";
 
 fn with_right_checksum(place: &Place, what: String) -> StoreError {
-    StoreError::Unsupported { path: place.file.to_path_buf(), what, way_out: WAY_OUT.to_owned() }
+    StoreError::Unsupported {
+        path: place.file.to_path_buf(),
+        what,
+        next_step: NEXT_STEP.to_owned(),
+    }
 }

@@ -1,6 +1,9 @@
 //! The operator's options for redb files: where the log is, and which file format to write.
 
+use std::any::Any;
 use std::borrow::Cow;
+use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +27,65 @@ pub struct RedbSchema {
     pub group_pattern: Option<String>,
     /// File name pattern in a directory with one file per group; `{}` stands for the group.
     pub file_pattern: Option<String>,
+    /// Takes the place of `schema` for a log that has a layout file, or whose FastLog records its tables.
+    #[doc(hidden)]
+    pub layout: Option<SharedLayout>,
 }
+
+#[doc(hidden)]
+impl RedbSchema {
+    /// Options that have only this `layout`.
+    pub(crate) fn of_layout(layout: impl Any + Eq + Send + Sync) -> RedbSchema {
+        RedbSchema { layout: Some(SharedLayout(Arc::new(layout))), ..RedbSchema::default() }
+    }
+
+    /// The layout, if it has the type `L`.
+    pub(crate) fn layout_as<L: Any>(&self) -> Option<&L> {
+        let layout: &dyn Any = self.layout.as_ref()?.0.as_ref();
+        layout.downcast_ref()
+    }
+
+    /// Whether a schema or a layout is given, so that neither has to be detected.
+    pub fn has_schema(&self) -> bool {
+        self.schema.is_some() || self.layout.is_some()
+    }
+
+    /// The same options without a schema and a layout.
+    pub fn without_schema(&self) -> RedbSchema {
+        RedbSchema { schema: None, layout: None, ..self.clone() }
+    }
+}
+
+/// A layout, whose type only the reader of redb knows.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct SharedLayout(Arc<dyn AnyLayout>);
+
+trait AnyLayout: Any + Send + Sync {
+    fn equals(&self, other: &dyn Any) -> bool;
+}
+
+impl<L: Any + Eq + Send + Sync> AnyLayout for L {
+    fn equals(&self, other: &dyn Any) -> bool {
+        other.downcast_ref() == Some(self)
+    }
+}
+
+impl fmt::Debug for SharedLayout {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SharedLayout").finish_non_exhaustive()
+    }
+}
+
+impl PartialEq for SharedLayout {
+    fn eq(&self, other: &SharedLayout) -> bool {
+        let own: &dyn AnyLayout = self.0.as_ref();
+        let other: &dyn AnyLayout = other.0.as_ref();
+        own.equals(other)
+    }
+}
+
+impl Eq for SharedLayout {}
 
 /// What raftlog has not understood in a redb file whose checksums are right.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -122,7 +183,7 @@ impl RedbFormat {
     }
 
     /// The format with this number.
-    pub fn of_number(number: u8) -> Option<RedbFormat> {
+    pub(crate) fn of_number(number: u8) -> Option<RedbFormat> {
         [RedbFormat::V2, RedbFormat::V3].into_iter().find(|format| format.number() == number)
     }
 }
@@ -138,18 +199,18 @@ pub struct Names {
 
 impl Names {
     /// A single table: for the unnamed group, or for several groups whose numbers are in its keys.
-    pub const fn one(name: &'static str) -> Names {
+    pub(crate) const fn one(name: &'static str) -> Names {
         Names { bare: Some(Cow::Borrowed(name)), around: None }
     }
 
     /// One table for each group, named `before` followed by the name of the group.
-    pub const fn each(before: &'static str) -> Names {
+    pub(crate) const fn each(before: &'static str) -> Names {
         Names { bare: None, around: Some((Cow::Borrowed(before), Cow::Borrowed(""))) }
     }
 
     /// One table for the unnamed group, and one for each named group: `before` followed by its
     /// name.
-    pub const fn with_groups(bare: &'static str, before: &'static str) -> Names {
+    pub(crate) const fn with_groups(bare: &'static str, before: &'static str) -> Names {
         let around = Some((Cow::Borrowed(before), Cow::Borrowed("")));
         Names { bare: Some(Cow::Borrowed(bare)), around }
     }
@@ -174,7 +235,7 @@ impl Names {
     }
 
     /// The group whose table has this name.
-    pub fn group(&self, table: &str) -> Option<GroupId> {
+    pub(crate) fn group(&self, table: &str) -> Option<GroupId> {
         if self.bare.as_deref() == Some(table) {
             return Some(GroupId::Unnamed);
         }

@@ -3,13 +3,12 @@
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
-use crate::api::check::finding_of;
 use crate::api::{
-    BatchListener, Batches, Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level,
-    Profile, RecordScan, StoreError, batches_of, follow,
+    BatchListener, Batches, Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Profile,
+    RecordScan, StoreError, batches_of, follow,
 };
 use raftlog_model::{
-    Durability, Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server,
+    Durability, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server,
     SnapshotNote,
 };
 
@@ -26,7 +25,7 @@ pub struct Space {
 
 impl Space {
     /// Adds the space used by another part of the store.
-    pub fn add(&mut self, part: Space) {
+    pub(crate) fn add(&mut self, part: Space) {
         self.file_bytes = self.file_bytes.saturating_add(part.file_bytes);
         self.live_bytes = self.live_bytes.saturating_add(part.live_bytes);
         if let Some(bytes) = part.free_bytes {
@@ -66,63 +65,36 @@ pub trait Store: LogSource + RecordScan {
     fn format(&self) -> Format;
     /// The files that were opened, as the operator named them.
     fn files(&self) -> &[StoreFile];
-    /// The faults found while opening, for example an interrupted write. [`Store::check`] returns
-    /// them too.
-    fn opening_faults(&self) -> &[Fault];
-    /// Checks the store. `progress` is called with the number of bytes checked so far, and can
-    /// return `Break` to end the check.
+    /// What was found while opening, for example an interrupted write. [`Store::check`] returns it too.
+    fn opening_findings(&self) -> Vec<Finding>;
+    /// Checks the store, and gives each finding the remedy that only the reader can know. `progress` is
+    /// called with the number of bytes checked so far, and can return `Break` to end the check.
     fn check(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError>;
-    /// Checks the store as [`Store::check`] does, and gives each finding the remedy that only the
-    /// reader can know. A reader that has such remedies implements this, and `check` as its view.
-    #[doc(hidden)]
-    fn examine(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
-        Ok(Examined::of(self.check(level, progress)?, |fault| self.remedy(fault)))
-    }
-    /// As [`Store::examine`], for a store that is compared with no other. It may save the time for a digest
+    /// As [`Store::check`], for a store that is compared with no other. It may save the time for a digest
     /// of its state.
     #[doc(hidden)]
-    fn examine_alone(
+    fn check_alone(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
-        self.examine(level, progress)
+    ) -> Result<Checked, StoreError> {
+        self.check(level, progress)
     }
-    /// As [`Store::examine_alone`] at the full level. If the check decodes the entries of a group, it
+    /// As [`Store::check_alone`] at the full level. If the check decodes the entries of a group, it
     /// passes them to `listener`, which then need not read them again. Groups come in any order. A check
     /// may leave out groups, and may leave out entries of a group in which it finds a fault.
     #[doc(hidden)]
-    fn examine_with_entries(
+    fn check_with_entries(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
         _listener: &mut BatchListener<'_>,
-    ) -> Result<Examined, StoreError> {
-        self.examine_alone(Level::Full, progress)
+    ) -> Result<Checked, StoreError> {
+        self.check_alone(Level::Full, progress)
     }
-    /// As [`Store::examine`], for [`Store::opening_faults`].
-    #[doc(hidden)]
-    fn opening_findings(&self) -> Vec<Finding> {
-        let faults = self.opening_faults().iter().cloned();
-        faults.map(|fault| finding_of(fault, |fault| self.remedy(fault))).collect()
-    }
-    /// As [`Store::examine`], for [`Store::space_notes`].
-    #[doc(hidden)]
-    fn space_findings(&self) -> Vec<Finding> {
-        let faults = self.space_notes().into_iter();
-        faults.map(|fault| finding_of(fault, |fault| self.remedy(fault))).collect()
-    }
-    /// Has no effect. Older programs may still call it.
-    #[doc(hidden)]
-    #[deprecated = "it has no effect"]
-    fn forgo_heads(&self) {}
     /// How the file space is used.
     fn space(&self) -> Result<Space, StoreError>;
     /// The page size, in formats where it varies.
@@ -254,20 +226,9 @@ pub trait Store: LogSource + RecordScan {
     fn history(&self, _group: &GroupId) -> Option<IndexRange> {
         None
     }
-    /// The remedy of a `fault` of this store, for a reader that does not implement
-    /// [`Store::examine`]. raftlog's own readers answer for programs that were written before it.
-    #[doc(hidden)]
-    fn remedy(&self, _fault: &Fault) -> Option<Remedy> {
-        None
-    }
-    /// The remedy of every error that has none of its own, if one remedy mends the whole store.
+    /// The remedy of every error that has none of its own, if one remedy fixes the whole store.
     #[doc(hidden)]
     fn remedy_of_errors(&self) -> Option<Remedy> {
-        self.usual_remedy()
-    }
-    /// [`Store::remedy_of_errors`], without procedures.
-    #[doc(hidden)]
-    fn usual_remedy(&self) -> Option<Remedy> {
         None
     }
     /// The newest snapshot of a group, if each group keeps its snapshots beside its own log.
@@ -275,7 +236,7 @@ pub trait Store: LogSource + RecordScan {
         None
     }
     /// Why the files take much more space than the entries need (R129).
-    fn space_notes(&self) -> Vec<Fault> {
+    fn space_findings(&self) -> Vec<Finding> {
         Vec::new()
     }
     /// Data in the store that is not part of a Raft log: names and row counts ("users", 12).

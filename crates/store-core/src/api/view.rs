@@ -14,8 +14,8 @@ macro_rules! forward_files_to {
             self.$field.files()
         }
 
-        fn opening_faults(&self) -> &[raftlog_model::Fault] {
-            self.$field.opening_faults()
+        fn opening_findings(&self) -> Vec<raftlog_model::Finding> {
+            self.$field.opening_findings()
         }
 
         fn check(

@@ -19,10 +19,10 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, RedbFormat, RedbSchema, Store, StoreError};
 use crate::app_files::relocation::Relocation;
-use crate::formats::embedded::NodeRecord;
-use crate::formats::redb::RedbStore;
+use crate::formats::embedded::{NodeRecord, StoreKind};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{RedbFile, Whereabouts, has_other_tables};
+use crate::formats::redb::{RedbStore, holds_log};
 use crate::io::paths::{absolute, is_same_place, resolved};
 use crate::io::shell::with_suffix;
 use crate::new_store::placeholder::Placeholder;
@@ -37,9 +37,9 @@ pub use state::{
     kind_of_store, purged_up_to, states_of, why_outdated,
 };
 pub use succession::{
-    Succession, continues_history, has_gained_entries, has_later_vote, has_lost_records,
-    has_moved_on, has_own_writes, has_run, has_same_last_entries, is_ahead, is_earlier_copy,
-    is_source_of, take_newer_vote, was_never_converted,
+    Succession, continues_history, has_gained_entries, has_lost_records, has_moved_on,
+    has_own_writes, has_run, has_same_last_entries, is_ahead, is_earlier_copy, is_source_of,
+    take_newer_vote, was_never_converted,
 };
 pub use votes::{NewerVotes, newer_votes_in};
 
@@ -167,6 +167,20 @@ impl AppFiles {
         self.original = moved.original;
     }
 
+    /// The redb log that has the name of the FastLog, if no old log is recorded. A node that began with a
+    /// plain `open` of an adapter has no placeholder, so the old build creates such a log if it is started.
+    pub fn log_of_old_build(&self, fs: &dyn Fs) -> Option<PathBuf> {
+        if self.old_log.is_some() || !self.was_opened {
+            return None;
+        }
+        let state = self.state.as_ref().and_then(|state| state.path.as_deref());
+        let is_old_log = |path: &PathBuf| {
+            !state.is_some_and(|state| is_same_place(fs, state, path)) && is_redb_log(fs, path)
+        };
+        let namesake = namesake(&self.fastlog)?;
+        [with_suffix(&namesake, ".redb"), namesake].into_iter().find(is_old_log)
+    }
+
     /// Whether the imported store is known to have had tables or keys that the FastLog lacks.
     pub fn needs_base(&self) -> bool {
         self.record.as_ref().is_some_and(|record| record.needs_base)
@@ -207,7 +221,7 @@ impl AppFiles {
         Err(StoreError::Refused {
             path: self.fastlog.clone(),
             what: format!("a link leads to the FastLog of the node in {owner}"),
-            way_out: format!(
+            next_step: format!(
                 "to use that node, specify its directory; for a trial, copy it with cp -aL. If the \
                  node has moved here for good, rename the directory {owner}"
             ),
@@ -249,6 +263,15 @@ impl AppFiles {
     }
 }
 
+/// Whether `path` is a redb file with a Raft log. An unreadable file does not count, because it may be the
+/// store of a state machine that is already open.
+fn is_redb_log(fs: &dyn Fs, path: &Path) -> bool {
+    let detected = &RedbSchema::default();
+    kind_of_store(fs, path) == Some(StoreKind::Redb)
+        && RedbStore::open(fs, path, detected, None).is_ok()
+        && holds_log(fs, path, detected).unwrap_or(false)
+}
+
 /// The error for a `fastlog` that was reached from `old_log`, but whose placeholder is `owner`.
 pub fn of_other_node(fastlog: &Path, owner: &Path, old_log: &Path) -> StoreError {
     let own_dir = parent_of(owner).display();
@@ -256,7 +279,7 @@ pub fn of_other_node(fastlog: &Path, owner: &Path, old_log: &Path) -> StoreError
     StoreError::Refused {
         path: fastlog.to_owned(),
         what: format!("this FastLog belongs to the node in {own_dir}, not to {other_dir}"),
-        way_out: format!(
+        next_step: format!(
             "for a trial, copy the FastLog into {other_dir} too, and use that copy. If the node has \
              moved there for good, rename the directory {own_dir}"
         ),

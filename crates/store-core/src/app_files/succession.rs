@@ -173,6 +173,9 @@ pub fn has_gained_entries(old: &dyn Store, fastlog: &dyn Store) -> Result<bool, 
         if purge_mark(old.state) > Some(end) || has_later_entry(old, copy) {
             return Ok(true);
         }
+        if has_old_build_committed(old.state, state) {
+            return Ok(true);
+        }
         // Once the FastLog has run, its state machine may take snapshots in the old file, and empty the log.
         let covered = old.state.covered_id().map(|id| id.index).max(old.state.hard.commit);
         let is_beyond_end = covered > Some(end).max(state.hard.commit);
@@ -181,6 +184,22 @@ pub fn has_gained_entries(old: &dyn Store, fastlog: &dyn Store) -> Result<bool, 
         }
     }
     Ok(missing_groups > removed_groups)
+}
+
+/// Whether the old build has committed entries since the conversion, even if it has compacted them all. An
+/// application on an adapter keeps its commit index in the FastLog, so only the old build moves it in the
+/// `old` log. A purge mark proves nothing, because a mere start purges up to the state machine's snapshot.
+fn has_old_build_committed(old: &LogState, copy: &LogState) -> bool {
+    let note = RedbNote::read(&copy.note);
+    let Some(source_end) = note.source_end.map(LogIndex) else { return false };
+    let is_of_adapter = note.opaque.is_some();
+    if !is_of_adapter || old.hard.commit <= Some(source_end) {
+        return false;
+    }
+    // On raft-rs, a snapshot of the state machine can move it too, but it holds no election.
+    let library = Marks::of(old).and_then(|marks| marks.library());
+    let has_elected = note.left_terms.is_some_and(|(_, term)| old.hard.term > Some(Term(term)));
+    library == Some(RustLibrary::Openraft) || has_elected
 }
 
 /// The index in the purge mark of a redb log. A snapshot does not count.
@@ -374,7 +393,7 @@ fn is_needed_beside(copy: Side<'_>, old: Side<'_>) -> bool {
 
 /// Whether a group with this `state` is in a later term than its `copy`, or has since voted in the same
 /// term. A node that starts on that copy could vote twice.
-pub fn has_later_vote(state: &LogState, copy: &LogState) -> bool {
+pub(crate) fn has_later_vote(state: &LogState, copy: &LogState) -> bool {
     let has_copy_voted = current_candidate(&copy.hard).is_some();
     has_later_term(state, copy) || (!has_copy_voted && has_other_vote(state, copy))
 }

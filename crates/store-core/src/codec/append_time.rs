@@ -228,7 +228,8 @@ mod tests {
     /// Re-encodes the hex entry `value` with its time converted to `form`.
     fn converted(value: &str, form: TimeForm) -> String {
         let value = SharedBytes::from(bytes(value));
-        let mut entry = codec::decode(&value, LogIndex(300)).expect("an entry").entry;
+        let mut entry =
+            codec::decode_in(&value, 0..value.len(), LogIndex(300)).expect("an entry").entry;
         convert_append_time(&mut entry, form);
         let mut out = Vec::new();
         codec::encode(&entry, &mut out).expect("encodes");

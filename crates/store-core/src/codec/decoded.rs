@@ -1,7 +1,7 @@
 //! The result of decoding a value, and the checks that apply to it. A value is one encoded entry,
 //! stored with the entry's index as its key.
 
-use raftlog_model::{Code, Entry, EntryHead, Fault, FaultKind, GroupId, LogIndex, Place};
+use raftlog_model::{Code, Entry, EntryHead, FaultKind, Finding, GroupId, LogIndex, Place};
 
 /// A decoded value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,12 +42,12 @@ pub fn entry_faults(
     usual_min: LogIndex,
     place: &Place,
     group: &GroupId,
-) -> Vec<Fault> {
+) -> Vec<Finding> {
     let entry = &decoded.head;
     let mut faults = Vec::new();
     let mut add = |code, what, expected: String, found: String| {
         let kind = FaultKind::Field { what, expected, found };
-        let fault = Fault::new(code, kind).at(place.clone()).in_group(group);
+        let fault = Finding::new(code, kind).at(place.clone()).in_group(group);
         faults.push(fault.at_index(entry.index).at_term(entry.term));
     };
     if decoded.index_inside != entry.index {

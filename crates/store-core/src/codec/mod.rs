@@ -27,22 +27,18 @@ pub use append_time::{convert_append_time, time_in_form};
 pub(crate) use bincode2::put_bincode2_number;
 pub use bincode2::read_bincode2_number;
 pub use decoded::{DecodedHead, DecodedLog, entry_faults};
-pub use openraft::{DecodedVote, Encoding, LeaderIdForm};
-pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode, decode_in, kind_of, peer_list};
+pub use openraft::{Encoding, LeaderIdForm};
+pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode_in, kind_of, peer_list};
 #[doc(hidden)]
 pub use raft_log_write::code_of_kind;
 pub use raft_log_write::{encode, kind_code};
 pub use raft_protobuf::{Flavor, hard_state_of as raft_hard_state, kind_of as raft_kind_of};
-pub use sofa::raft_meta;
 pub use stable::{hard_state, integer_fault, stable_to_store, stable_value};
 pub use value::ValueCodec;
 pub use wal_log::{
-    WAL_OVERHEAD_BYTES, WalHead, WalLeadingFields, decode_wal, encode_wal, read_wal_extensions_len,
-    read_wal_leading_fields, usual_wal_head, wal_head, wal_time,
+    WAL_OVERHEAD_BYTES, WalHead, WalLeadingFields, decode_wal, encode_wal, read_wal_leading_fields,
+    usual_wal_head, wal_head,
 };
-
-#[doc(hidden)]
-pub use crate::compat::codec::*;
 
 #[cfg(test)]
 mod tests;

@@ -72,20 +72,13 @@ struct Parts<'a> {
     unknown: Vec<&'a [u8]>,
 }
 
-/// Decodes the value stored under `key`.
+/// Decodes the value of `key`, which is a range within a larger `buffer`, such as a page. The payload
+/// and extensions share the buffer instead of being copied.
 ///
 /// # Errors
 /// If the value is not a raft.Log: it is truncated, is neither a map nor an array, or contains a
-/// mistyped field, a negative number, or a Type above 255.
-pub fn decode(value: &SharedBytes, key: LogIndex) -> Result<DecodedLog, FaultKind> {
-    decode_in(value, 0..value.len(), key)
-}
-
-/// Like [`decode`], but for a range within a larger `buffer`, such as a page. The payload and
-/// extensions share the buffer instead of being copied.
-///
-/// # Errors
-/// Like [`decode`]. A range outside the buffer is treated as an empty value.
+/// mistyped field, a negative number, or a Type above 255. A range outside the buffer is treated as an
+/// empty value.
 pub fn decode_in(
     buffer: &SharedBytes,
     value: Range<usize>,

@@ -130,7 +130,7 @@ pub fn named_message<'b>(
 }
 
 /// Reads the term and vote from a `raft_meta` file.
-pub fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
+pub(super) fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
     let message = named_message(bytes, META_MESSAGE_NAME, "message in raft_meta")?;
     let (mut term, mut candidate) = (0, None);
     for field in fields(message) {

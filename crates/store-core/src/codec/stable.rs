@@ -3,7 +3,7 @@
 //! little-endian in raft-fastlog.
 
 use raftlog_model::{
-    ByteOrder, Candidate, Code, Fault, FaultKind, HardState, Place, SharedBytes, StableMap,
+    ByteOrder, Candidate, Code, FaultKind, Finding, HardState, Place, SharedBytes, StableMap,
     StableValue, Term, Vote,
 };
 
@@ -29,7 +29,7 @@ pub fn stable_value(key: &[u8], bytes: SharedBytes, order: ByteOrder) -> StableV
 
 /// Returns fault R125 if a stored term has the wrong length or byte order. Values of other keys are
 /// not checked.
-pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -> Option<Fault> {
+pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -> Option<Finding> {
     if !is_integer(key) {
         return None;
     }
@@ -42,7 +42,7 @@ pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -
         let expected = format!("8 bytes, a {right} number");
         let found = format!("{} bytes", value.len());
         return Some(
-            Fault::new(Code::IMPOSSIBLE_STATE, FaultKind::Field { what, expected, found })
+            Finding::new(Code::IMPOSSIBLE_STATE, FaultKind::Field { what, expected, found })
                 .at(place),
         );
     };
@@ -56,7 +56,7 @@ pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -
     }
     let expected = format!("a {right} number");
     let found = format!("{number}; as a {other} number it would be {in_other_order}");
-    Some(Fault::new(Code::IMPOSSIBLE_STATE, FaultKind::Field { what, expected, found }).at(place))
+    Some(Finding::new(Code::IMPOSSIBLE_STATE, FaultKind::Field { what, expected, found }).at(place))
 }
 
 /// The HardState that hashicorp/raft reads from the stable keys.

@@ -6,11 +6,15 @@
 use data_encoding::HEXLOWER_PERMISSIVE;
 use proptest::prelude::*;
 
-use super::{DecodedLog, decode, decode_in, encode, peer_list, raft_log};
+use super::{DecodedLog, decode_in, encode, peer_list, raft_log};
 use raftlog_model::{
     AppendInstant, AppendTime, Entry, EntryExtra, EntryKind, FaultKind, LogIndex, SharedBytes,
     Term, TimeForm, Zone,
 };
+
+fn decode(value: &SharedBytes, key: LogIndex) -> Result<DecodedLog, raftlog_model::FaultKind> {
+    decode_in(value, 0..value.len(), key)
+}
 
 fn hex(text: &str) -> SharedBytes {
     let compact: String = text.split_whitespace().collect();

@@ -125,7 +125,7 @@ impl ValueCodec {
 
     /// Whether unrelated data could match this encoding by chance, because its values are just a
     /// few numbers or fields with common names.
-    pub fn may_match_by_chance(self) -> bool {
+    pub(crate) fn may_match_by_chance(self) -> bool {
         match self {
             ValueCodec::RaftLog | ValueCodec::Nodedb => false,
             ValueCodec::Openraft(encoding, _) => {
@@ -190,7 +190,7 @@ impl ValueCodec {
     }
 
     /// Whether this encoding has a known layout for votes and other records.
-    pub fn has_records(self) -> bool {
+    pub(crate) fn has_records(self) -> bool {
         matches!(
             self,
             ValueCodec::Openraft(..)

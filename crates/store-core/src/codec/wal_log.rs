@@ -55,14 +55,14 @@ pub fn read_wal_leading_fields(bytes: &[u8]) -> Result<WalLeadingFields, FaultKi
 
 /// Reads the length of the extensions, which follows the data. Also returns the size of that
 /// varint.
-pub fn read_wal_extensions_len(bytes: &[u8]) -> Result<(u64, usize), FaultKind> {
+pub(crate) fn read_wal_extensions_len(bytes: &[u8]) -> Result<(u64, usize), FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let len = cursor.varint("length of Extensions", Overlong::Accept)?;
     Ok((len, cursor.position()))
 }
 
 /// Reads the append time that ends an entry.
-pub fn wal_time(bytes: &[u8]) -> Result<AppendInstant, FaultKind> {
+pub(crate) fn wal_time(bytes: &[u8]) -> Result<AppendInstant, FaultKind> {
     if !TIME_BYTES.contains(&bytes.len()) {
         let expected = "15 or 16 bytes up to the end of the entry".to_owned();
         let found = format!("{} bytes", bytes.len());

@@ -174,24 +174,10 @@ pub trait Driver: Sync {
     /// `Locked`, `Unsupported`, `Io`, and `Fault` if the damage leaves nothing to open.
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError>;
 
-    /// As [`Driver::open`], for a reader that knows the remedy of damage that leaves nothing to open.
-    ///
-    /// # Errors
-    /// As `open`.
-    fn open_or_find(
-        &self,
-        opening: &mut Opening<'_>,
-    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
-        self.open(opening).map(Ok)
-    }
-
-    /// As [`Driver::open_or_find`], for a caller that goes on with a full check. A format that reads its
+    /// As [`Driver::open`], for a caller that goes on with a full check. A format that reads its
     /// files when it opens them can then collect what the check needs, and read them only once.
-    fn open_for_check(
-        &self,
-        opening: &mut Opening<'_>,
-    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
-        self.open_or_find(opening)
+    fn open_for_check(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
+        self.open(opening)
     }
 
     /// Opens a damaged store and reads all data that is provably correct.
@@ -202,7 +188,7 @@ pub trait Driver: Sync {
         Err(StoreError::Unsupported {
             path: opening.named.to_owned(),
             what: format!("raftlog cannot repair {}", self.format()),
-            way_out: "follow the fixes recommended for its findings".to_owned(),
+            next_step: "follow the fixes recommended for its findings".to_owned(),
         })
     }
 
@@ -249,6 +235,6 @@ pub fn unwritable_error(format: Format, target: &Path) -> StoreError {
     StoreError::Unsupported {
         path: target.to_owned(),
         what: format!("raftlog does not write the format {format}"),
-        way_out: "convert the log to another format".to_owned(),
+        next_step: "convert the log to another format".to_owned(),
     }
 }

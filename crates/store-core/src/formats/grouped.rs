@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use crate::api::{
-    Checked, Entries, Examined, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile,
-    Record, RecordScan, Space, Store, StoreError, StoreFile, describe_group,
+    Checked, Entries, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile, Record,
+    RecordScan, Space, Store, StoreError, StoreFile, describe_group,
 };
-use raftlog_model::remedy::Remedy;
-use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogIndex, LogState, Order, Server};
+use raftlog_model::{Finding, GroupId, IndexRange, LogIndex, LogState, Server};
 
 /// Maximum number of groups that an error lists.
 const LISTED_MAX: usize = 20;
@@ -30,8 +29,6 @@ pub struct GroupedStore {
     groups: BTreeMap<GroupId, (usize, GroupId)>,
     files: Vec<StoreFile>,
     findings: Vec<Finding>,
-    /// The released view of `findings`.
-    faults: Vec<Fault>,
 }
 
 impl GroupedStore {
@@ -65,14 +62,13 @@ impl GroupedStore {
             findings
         };
         let findings: Vec<Finding> = parts.iter().flat_map(findings_of).collect();
-        let faults = findings.iter().map(Fault::from).collect();
-        Ok(GroupedStore { parts, groups, files, findings, faults })
+        Ok(GroupedStore { parts, groups, files, findings })
     }
 
     /// The formats of all stores, without duplicates.
     pub fn formats(&self) -> Vec<Format> {
         let mut formats: Vec<Format> = self.parts.iter().map(|part| part.store.format()).collect();
-        formats.order();
+        formats.sort();
         formats.dedup();
         formats
     }
@@ -94,7 +90,7 @@ fn refused(store: &dyn Store, what: String) -> StoreError {
     StoreError::Refused {
         path: store.files().first().map_or_else(Default::default, |file| file.path.clone()),
         what,
-        way_out: "give each store a unique name, and omit stores without a group".to_owned(),
+        next_step: "give each store a unique name, and omit stores without a group".to_owned(),
     }
 }
 
@@ -182,10 +178,6 @@ impl RecordScan for GroupedStore {
 }
 
 impl Store for GroupedStore {
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.parts.iter().find_map(|part| part.store.remedy(fault))
-    }
-
     /// The format of the first store. [`GroupedStore::formats`] lists them all.
     fn format(&self) -> Format {
         let format = self.parts.first().map(|part| part.store.format());
@@ -194,10 +186,6 @@ impl Store for GroupedStore {
 
     fn files(&self) -> &[StoreFile] {
         &self.files
-    }
-
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
     }
 
     fn opening_findings(&self) -> Vec<Finding> {
@@ -209,19 +197,11 @@ impl Store for GroupedStore {
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        self.examine(level, progress).map(Checked::from)
-    }
-
-    fn examine(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
-        let mut total = Examined::default();
+        let mut total = Checked::default();
         for part in &self.parts {
             let checked_before = total.checked_bytes;
             let mut stopped = false;
-            let examined = part.store.examine(level, &mut |bytes| {
+            let examined = part.store.check(level, &mut |bytes| {
                 let flow = progress(checked_before.saturating_add(bytes));
                 stopped |= flow.is_break();
                 flow
@@ -229,7 +209,7 @@ impl Store for GroupedStore {
             let mut examined = match examined {
                 Ok(examined) => examined,
                 Err(StoreError::Fault(fault)) => {
-                    Examined { findings: vec![(*fault).into()], ..Examined::default() }
+                    Checked { findings: vec![*fault], ..Checked::default() }
                 }
                 Err(error) => return Err(error),
             };
@@ -277,10 +257,6 @@ impl Store for GroupedStore {
     fn snapshot_of(&self, group: &GroupId) -> Option<&GroupSnapshot> {
         let (part, inner) = self.part(group).ok()?;
         part.store.snapshot_of(inner)
-    }
-
-    fn space_notes(&self) -> Vec<Fault> {
-        self.parts.iter().flat_map(|part| part.store.space_notes()).collect()
     }
 
     fn space_findings(&self) -> Vec<Finding> {

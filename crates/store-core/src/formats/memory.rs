@@ -12,7 +12,7 @@ use crate::api::{
     Profile, Record, RecordScan, Space, Store, StoreError, StoreFile, VoteForm,
 };
 use raftlog_model::{
-    AppendTime, Entry, EntryExtra, EntryKind, Fault, GroupId, HardState, IndexRange, IoError,
+    AppendTime, Entry, EntryExtra, EntryKind, Finding, GroupId, HardState, IndexRange, IoError,
     LogIndex, LogState, Place, SharedBytes, Term,
 };
 
@@ -42,7 +42,7 @@ pub static EVERYTHING: Profile = Profile {
 };
 
 /// An entry, or the fault for a damaged one.
-pub type EntryOrFault = Result<Located, Box<Fault>>;
+pub type EntryOrFault = Result<Located, Box<Finding>>;
 
 /// A store in memory.
 #[derive(Clone)]
@@ -52,7 +52,7 @@ pub struct MemoryStore {
     /// State and entries of each log.
     pub groups: BTreeMap<GroupId, (LogState, Vec<EntryOrFault>)>,
     /// Faults that are found while opening the store.
-    pub opening_faults: Vec<Fault>,
+    pub opening_faults: Vec<Finding>,
     /// The result of [`Store::check`].
     pub checked: Checked,
     /// The records that [`RecordScan::scan`] visits.
@@ -194,8 +194,8 @@ impl Store for MemoryStore {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.opening_faults
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.opening_faults.clone()
     }
 
     fn check(
@@ -205,7 +205,7 @@ impl Store for MemoryStore {
     ) -> Result<Checked, StoreError> {
         let _flow = progress(self.checked.checked_bytes);
         let mut checked = self.checked.clone();
-        checked.faults.splice(0..0, self.opening_faults.iter().cloned());
+        checked.findings.splice(0..0, self.opening_faults.iter().cloned());
         Ok(checked)
     }
 

@@ -35,7 +35,7 @@ pub fn feed_to<'o, 'l>(listener: &'o mut BatchListener<'l>) -> (Feed, Outlet<'o,
 
 impl Feed {
     /// Sets the group of the next entries. At first, it is the unnamed group.
-    pub fn continue_in(&mut self, group: &GroupId) {
+    pub(crate) fn continue_in(&mut self, group: &GroupId) {
         if self.group != *group {
             self.send();
             self.group = group.clone();
@@ -44,7 +44,7 @@ impl Feed {
 
     /// Calls `push`, which adds one entry to the batch.
     #[inline(always)]
-    pub fn add(&mut self, push: impl FnOnce(&mut EntryBatch)) {
+    pub(crate) fn add(&mut self, push: impl FnOnce(&mut EntryBatch)) {
         push(&mut self.batch);
         if self.batch.is_full() {
             self.send();

@@ -12,7 +12,7 @@ const RETRY: Duration = Duration::from_millis(50);
 
 /// Repeats `attempt` until it succeeds, or until `timeout` has passed. `attempt` returns a
 /// [`Holder`] while another process uses `path`.
-pub fn wait_for<T>(
+pub(crate) fn wait_for<T>(
     clock: &dyn Clock,
     path: &Path,
     timeout: Duration,
@@ -56,7 +56,7 @@ pub fn lock_shared(
 }
 
 /// Like [`lock_shared`], but returns `None` if the file is missing.
-pub fn lock_if_there(
+pub(crate) fn lock_if_there(
     fs: &dyn Fs,
     clock: &dyn Clock,
     path: &Path,

@@ -9,8 +9,7 @@ use std::panic::resume_unwind;
 use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 use std::thread::{Builder, Scope, ScopedJoinHandle};
 
-use crate::api::{Batches, Entries, EntryBatch, Located, StoreError, batches_of};
-use raftlog_model::Entry;
+use crate::api::{Batches, EntryBatch, Located, StoreError};
 
 /// Maximum number of batches queued for the caller.
 const WAITING_MAX: usize = 2;
@@ -46,14 +45,6 @@ struct Reader<'scope> {
     thread: ScopedJoinHandle<'scope, ()>,
 }
 
-/// Reads `entries` ahead on a thread in `scope`. The calling thread reads the first batch itself.
-pub fn read_ahead<'scope>(
-    scope: &'scope Scope<'scope, '_>,
-    entries: Entries<'scope>,
-) -> Ahead<'scope> {
-    Ahead::start(scope, batches_of(entries))
-}
-
 /// Passes each batch to `visit`, while another thread reads the next ones.
 #[doc(hidden)]
 pub fn for_each_batch<E>(
@@ -71,27 +62,9 @@ pub fn for_each_batch<E>(
     })
 }
 
-/// As [`for_each_batch`], for owned entries, which `adjust` changes first. The first error ends it.
-/// Only programs that were written for earlier releases call this.
-#[doc(hidden)]
-pub fn in_batches<E: From<StoreError>>(
-    entries: Entries<'_>,
-    adjust: impl Fn(&mut Entry) + Send,
-    mut write: impl FnMut(&[Entry]) -> Result<(), E>,
-) -> Result<(), E> {
-    for_each_batch(batches_of(entries), |batch| {
-        if let Some(error) = batch.take_error() {
-            return Err(error.into());
-        }
-        let mut entries = Vec::from_iter(batch.owned_entries());
-        entries.iter_mut().for_each(&adjust);
-        if entries.is_empty() { Ok(()) } else { write(&entries) }
-    })
-}
-
 #[doc(hidden)]
 impl<'scope> Ahead<'scope> {
-    /// As [`read_ahead`].
+    /// Reads `batches` ahead on a thread in `scope`. The calling thread reads the first batch itself.
     pub fn start(scope: &'scope Scope<'scope, '_>, batches: Batches<'scope>) -> Ahead<'scope> {
         let mut ahead = Ahead::without_thread(batches);
         if let Source::Caller(batches) = ahead.source {
@@ -220,12 +193,17 @@ mod tests {
     use super::*;
     use crate::api::batch::{BATCH_BYTES, BATCH_ENTRIES};
     use crate::formats::memory::{entry, located};
-    use raftlog_model::{Code, Fault, FaultKind, IoError, Place};
+    use raftlog_model::{Code, FaultKind, Finding, IoError, Place};
 
     const MANY: u64 = 3 * BATCH_ENTRIES as u64;
+    use crate::api::{Entries, batches_of};
+
+    fn read_ahead<'s>(scope: &'s Scope<'s, '_>, entries: Entries<'s>) -> Ahead<'s> {
+        Ahead::start(scope, batches_of(entries))
+    }
 
     fn fault(index: u64) -> StoreError {
-        Fault::new(Code::UNDECODABLE, FaultKind::Note { found: index.to_string() }).into()
+        Finding::new(Code::UNDECODABLE, FaultKind::Note { found: index.to_string() }).into()
     }
 
     fn disk_error() -> StoreError {

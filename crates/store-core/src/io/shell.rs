@@ -4,7 +4,6 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use raftlog_model::remedy::FileChange;
 use raftlog_vfs::Fs;
 use raftlog_vfs::os::OsFs;
 
@@ -92,16 +91,6 @@ fn split_ending(path: &Path) -> Option<(PathBuf, String)> {
         Some(tar) => (stem.with_extension(""), format!("{}.{ending}", tar.display())),
         None => (stem, ending.to_owned()),
     })
-}
-
-/// The shell command that makes these changes, and stops at the first that fails.
-pub fn shell_command(changes: &[FileChange]) -> String {
-    let command = |change: &FileChange| {
-        let (program, paths) = change.command();
-        let paths: Vec<String> = paths.into_iter().map(quoted_path).collect();
-        format!("{} {}", program.join(" "), paths.join(" "))
-    };
-    changes.iter().map(command).collect::<Vec<_>>().join(" && ")
 }
 
 #[cfg(test)]

@@ -17,8 +17,8 @@ use std::ops::{Range, RangeInclusive};
 use crate::api::{HeadPiece, HeadRuns, Located, LocatedHead, StoreError, indexes};
 use crate::io::window::Source;
 use raftlog_model::{
-    Code, Entry, EntryExtra, EntryHead, EntryKind, Fault, FaultKind, GroupId, HeadRun, IndexRange,
-    LogIndex, SharedBytes, Term,
+    Code, Entry, EntryExtra, EntryHead, EntryKind, FaultKind, Finding, GroupId, HeadRun,
+    IndexRange, LogIndex, SharedBytes, Term,
 };
 
 /// Maximum number of entries in a piece.
@@ -361,7 +361,7 @@ pub struct Walk<'s, A, R> {
     reader: R,
     pieces: Peekable<Box<dyn Iterator<Item = (u64, Piece<A>)> + Send + 's>>,
     /// The fault list that [`PieceFacts::damage_before`] indexes into.
-    faults: &'s [Fault],
+    faults: &'s [Finding],
     range: IndexRange,
     /// The indexes of the current piece that are still to be read.
     wanted: RangeInclusive<u64>,
@@ -375,7 +375,7 @@ impl<'s, A: PieceFacts + Send + Sync, R: EntryReader<A>> Walk<'s, A, R> {
     pub fn new(
         reader: R,
         pieces: &'s Pieces<A>,
-        faults: &'s [Fault],
+        faults: &'s [Finding],
         range: IndexRange,
     ) -> Walk<'s, A, R> {
         let pieces: Box<dyn Iterator<Item = _> + Send + 's> = Box::new(pieces.within(range));
@@ -519,7 +519,7 @@ pub fn join_runs<'s>(
 }
 
 /// The fault for a file that changed after it was opened.
-fn changed_file_fault(source: Option<&Source>, wanted: u64, found: Option<StoredEntry>) -> Fault {
+fn changed_file_fault(source: Option<&Source>, wanted: u64, found: Option<StoredEntry>) -> Finding {
     let kind = FaultKind::Field {
         // The printed message continues with "is" and the text of `found`.
         what: "the file changed while raftlog read it: at this position there",
@@ -532,8 +532,8 @@ fn changed_file_fault(source: Option<&Source>, wanted: u64, found: Option<Stored
         Some(found) => source.place(found.offset_bytes, found.len_bytes),
         None => source.rest(source.size_bytes),
     });
-    let fault = Fault::new(Code::DAMAGE, kind).in_group(&GroupId::Unnamed);
-    Fault { place, ..fault.at_index(LogIndex(wanted)) }
+    let fault = Finding::new(Code::DAMAGE, kind).in_group(&GroupId::Unnamed);
+    Finding { place, ..fault.at_index(LogIndex(wanted)) }
 }
 
 #[cfg(test)]

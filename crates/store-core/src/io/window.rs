@@ -23,7 +23,7 @@ const READ_BYTES_MAX: usize = 256 << 10;
 /// than it saves.
 const AHEAD_AFTER_BYTES: u64 = 8 << 20;
 /// Maximum number of bytes before the requested offset that [`Window::at_keeping`] keeps in memory.
-pub const KEPT_BYTES_MAX: u64 = 2 << 20;
+pub(crate) const KEPT_BYTES_MAX: u64 = 2 << 20;
 
 /// How many bytes [`Source::nonzero_from`] searches at once.
 const SEARCH_BYTES: usize = 64 << 10;

@@ -40,9 +40,6 @@ pub use sink::LogSink;
 #[doc(hidden)]
 pub use space_estimate::SpaceEstimator;
 
-#[doc(hidden)]
-pub use crate::compat::target::*;
-
 /// [`remove_tree`] refuses a directory with more files than this. raftlog never writes that many,
 /// so the directory must belong to another program.
 const REMOVED_FILES_MAX: usize = 1_000_000;
@@ -53,8 +50,6 @@ const PARTIAL_SUFFIX: &str = ".partial";
 /// The temporary name inside a directory that is filled.
 #[doc(hidden)]
 pub const INSIDE: &str = ".raftlog.partial";
-#[doc(hidden)]
-pub use raftlog_vfs::LOST_AND_FOUND;
 
 /// A validated path for a target. Nothing has been created yet.
 #[derive(Clone)]
@@ -177,7 +172,7 @@ impl Target {
             return Err(StoreError::Refused {
                 path: partial,
                 what: "this path already exists; an interrupted run may have left it".to_owned(),
-                way_out: "remove it, or replace it with --yes".to_owned(),
+                next_step: "remove it, or replace it with --yes".to_owned(),
             });
         }
         let writable = target.fs.check_writable(parent);
@@ -225,7 +220,7 @@ impl Target {
         Err(StoreError::Refused {
             path: self.path.clone(),
             what: what.to_owned(),
-            way_out: "specify a target next to the source".to_owned(),
+            next_step: "specify a target next to the source".to_owned(),
         })
     }
 
@@ -310,7 +305,7 @@ impl Target {
                     "this is the placeholder of {}, but the source is a different log",
                     own.display()
                 ),
-                way_out:
+                next_step:
                     "convert that log instead. To abandon it, first move it and this file out of \
                      the directory"
                         .to_owned(),
@@ -350,7 +345,7 @@ impl Target {
                 path: self.path.clone(),
                 what: "the target is a mount point; the finished target cannot be renamed to it"
                     .to_owned(),
-                way_out: "specify a directory inside it".to_owned(),
+                next_step: "specify a directory inside it".to_owned(),
             });
         }
         if is_empty {
@@ -359,7 +354,7 @@ impl Target {
         Err(StoreError::Refused {
             path: self.path.clone(),
             what: "the target exists and is not empty".to_owned(),
-            way_out: "choose another target, or rename the existing one".to_owned(),
+            next_step: "choose another target, or rename the existing one".to_owned(),
         })
     }
 
@@ -482,7 +477,7 @@ impl PartialTarget {
         StoreError::Refused {
             path: self.target.path.clone(),
             what,
-            way_out: "choose another format for the target, or a group that this format can hold"
+            next_step: "choose another format for the target, or a group that this format can hold"
                 .to_owned(),
         }
     }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use raftlog_vfs::{Fs, Owner};
 
 /// The name of the placeholder.
-pub const NAME: &str = "raft.db";
+pub(crate) const NAME: &str = "raft.db";
 /// The name of the log beside it.
 pub const LOG_NAME: &str = "wal";
 /// Stored placeholders are recognised by this text, so it never changes.

@@ -21,13 +21,9 @@ use std::sync::LazyLock;
 
 use crate::api::{Entries, Format, Located, RedbOrigin, StoreError, StoreFile};
 use crate::new_store::{Sealed, Target};
-use raftlog_model::remedy::Remedy;
 use raftlog_model::{
-    Code, Durability, EntryFields, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Server,
+    Code, Durability, EntryFields, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Server,
 };
-
-#[doc(hidden)]
-pub use crate::compat::salvage::*;
 
 /// Maximum number of faults that [`Salvaged::dropped`] lists.
 pub const DROPPED_MAX: usize = 1_000;
@@ -40,12 +36,12 @@ pub const SECTOR_BYTES: u64 = 512;
 #[derive(Clone, Debug, Default)]
 pub struct Salvaged {
     /// Damaged parts with their locations; at most [`DROPPED_MAX`] of them.
-    pub dropped: Vec<Fault>,
+    pub dropped: Vec<Finding>,
     /// Total number of damaged parts, including those that are not listed.
     pub dropped_total: u64,
     /// Data that is readable but inconsistent, and is copied unchanged. An example is a log that
     /// ends before the last applied entry.
-    pub odd: Vec<Fault>,
+    pub odd: Vec<Finding>,
     /// Indexes that are missing because of damage, ascending.
     pub missing: Vec<IndexRange>,
     /// Set if entries after the last readable one may be lost. Contains the index of the last
@@ -91,7 +87,7 @@ impl Salvaged {
     }
 
     /// Adds a damaged part to [`Salvaged::dropped`].
-    pub fn add_dropped(&mut self, fault: Fault) {
+    pub fn add_dropped(&mut self, fault: Finding) {
         self.dropped_total += 1;
         if self.dropped.len() < DROPPED_MAX {
             self.dropped.push(fault);
@@ -125,11 +121,6 @@ pub trait Salvage {
     fn inherited(&self) -> &[raftlog_model::Finding] {
         &[]
     }
-    /// The remedy of a `fault` that shows one of these.
-    #[doc(hidden)]
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        raftlog_model::Finding::remedy_among(self.inherited(), fault)
-    }
     /// The page size, for formats where it is chosen when the file is created.
     fn page_bytes(&self) -> Option<u64> {
         None
@@ -157,12 +148,12 @@ pub trait Salvage {
         &[]
     }
     /// Damaged parts that held no log data, such as a header. They are recreated in the result.
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &[]
     }
     /// Findings about the source that [`Salvage::salvaged`] does not cover: missing, foreign or
     /// unneeded files, and entries that are copied although they may be damaged.
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &[]
     }
     /// Names of snapshots next to the source that do not match the result. The operator must move

@@ -25,9 +25,6 @@ use raftlog_model::bytes::{Field, crc32c_resumed, fields, split_varint};
 use raftlog_model::{FaultKind, Server, Suffrage};
 use raftlog_vfs::{FileKind, Fs};
 
-#[doc(hidden)]
-pub use crate::compat::etcd_snap::*;
-
 /// Only this many files are listed. etcd keeps five.
 const SNAPSHOTS_MAX: usize = 1024;
 const SUFFIX: &str = ".snap";
@@ -42,7 +39,7 @@ const V2_STORE_PREFIX: &[u8] = b"{\"Root\":";
 
 /// A `.snap` file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SnapFile {
+pub(crate) struct SnapFile {
     /// The file name.
     pub name: String,
     /// The path of the file.
@@ -78,7 +75,7 @@ pub struct Contents {
 
 impl Contents {
     /// The fault in these contents, if any.
-    pub fn fault(&self, file: &SnapFile) -> Option<FaultKind> {
+    pub(crate) fn fault(&self, file: &SnapFile) -> Option<FaultKind> {
         if let Some(computed_crc) = self.computed_crc.filter(|crc| *crc != self.stored_crc) {
             return Some(FaultKind::Checksum {
                 what: "a .snap file",
@@ -99,7 +96,7 @@ impl Contents {
 ///
 /// # Errors
 /// When the directory cannot be listed.
-pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Vec<SnapFile>, StoreError> {
+pub(crate) fn list(fs: &dyn Fs, dir: &Path) -> Result<Vec<SnapFile>, StoreError> {
     let mut found = Vec::new();
     for path in fs.list(dir).map_err(io_error("list", dir))?.into_iter().rev() {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
@@ -120,7 +117,7 @@ pub fn list(fs: &dyn Fs, dir: &Path) -> Result<Vec<SnapFile>, StoreError> {
 ///
 /// # Errors
 /// When the file cannot be read.
-pub fn read_without_checksum(
+pub(crate) fn read_without_checksum(
     fs: &dyn Fs,
     file: &SnapFile,
 ) -> Result<Result<Contents, FaultKind>, StoreError> {
@@ -132,7 +129,7 @@ pub fn read_without_checksum(
 ///
 /// # Errors
 /// When the file cannot be read.
-pub fn verify_snap_file(
+pub(crate) fn verify_snap_file(
     fs: &dyn Fs,
     file: &SnapFile,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
@@ -181,7 +178,7 @@ fn read(
 ///
 /// # Errors
 /// When the file cannot be read.
-pub fn recognise(source: &Source) -> Result<Option<(u64, u64)>, StoreError> {
+pub(crate) fn recognise(source: &Source) -> Result<Option<(u64, u64)>, StoreError> {
     let size_bytes = source.size_bytes;
     let window = &mut Window::new(source);
     let Some(FieldAt { number: 1, value: Value::Number(_), end }) =

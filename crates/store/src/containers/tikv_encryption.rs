@@ -113,7 +113,7 @@ pub fn encrypted_error(path: &Path) -> StoreError {
     StoreError::Unsupported {
         path: path.to_owned(),
         what: "TiKV encrypted this part of the store".to_owned(),
-        way_out: "raftlog cannot use TiKV's keys. Read the log with `tikv-ctl` on that store"
+        next_step: "raftlog cannot use TiKV's keys. Read the log with `tikv-ctl` on that store"
             .to_owned(),
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct RecognisedOnly {
     /// Describes the database, for error messages.
     what: &'static str,
     /// The tool that reads the database.
-    way_out: &'static str,
+    next_step: &'static str,
 }
 
 /// Magic bytes that identify a kind of database, and where to find them.
@@ -53,7 +53,7 @@ pub(crate) static PEBBLE: RecognisedOnly = RecognisedOnly {
         },
     ],
     what: "a Pebble database, in which CockroachDB keeps its Raft logs; raftlog does not read it",
-    way_out: "stop the node, then `cockroach debug raft-log DIR RANGE` prints the log of a range",
+    next_step: "stop the node, then `cockroach debug raft-log DIR RANGE` prints the log of a range",
 };
 
 pub(crate) static BADGER: RecognisedOnly = RecognisedOnly {
@@ -65,7 +65,7 @@ pub(crate) static BADGER: RecognisedOnly = RecognisedOnly {
     }],
     what: "a Badger database, in which a program may keep its data or its Raft log; raftlog does \
            not read it",
-    way_out: "if the program keeps its log elsewhere, specify its whole data directory. Only if \
+    next_step: "if the program keeps its log elsewhere, specify its whole data directory. Only if \
         this is the log of Dgraph before 20.11, `dgraph debug --wal DIR` of that release prints it",
 };
 
@@ -79,7 +79,7 @@ pub(crate) static LMDB: RecognisedOnly = RecognisedOnly {
     }],
     what: "an LMDB database, in which Consul before 0.5.1 kept its Raft log; raftlog does not read \
            it",
-    way_out: "`consul-migrate DATA_DIR` converts that log to raft.db, which raftlog reads",
+    next_step: "`consul-migrate DATA_DIR` converts that log to raft.db, which raftlog reads",
 };
 
 impl RecognisedOnly {
@@ -106,7 +106,7 @@ impl RecognisedOnly {
         StoreError::Unsupported {
             path: opening.store.to_owned(),
             what: self.what.to_owned(),
-            way_out: self.way_out.to_owned(),
+            next_step: self.next_step.to_owned(),
         }
     }
 }

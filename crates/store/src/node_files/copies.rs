@@ -140,7 +140,7 @@ impl Recognised {
                 later.display(),
                 self.store.display()
             ),
-            way_out: "specify the log that the application opens".to_owned(),
+            next_step: "specify the log that the application opens".to_owned(),
         })
     }
 
@@ -193,7 +193,7 @@ impl Recognised {
         StoreError::Refused {
             path: self.path.clone(),
             what: format!("expected the log in use, but found only the copy {}", copy.display()),
-            way_out: format!(
+            next_step: format!(
                 "a copy may be missing later entries and votes; to use it anyway, specify {}",
                 quoted_path(copy)
             ),

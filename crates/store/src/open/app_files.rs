@@ -15,7 +15,6 @@ use crate::servers::has_word_for_copy;
 use crate::target::CHANGES_FOLDER;
 use crate::target::imported::{self, export_number};
 use crate::target::placeholder::Placeholder;
-use raftlog_model::Order;
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 pub use crate::io::paths::is_same_place;
@@ -172,7 +171,7 @@ fn search(
         kind_of_store(fs, file) == Some(StoreKind::Redb)
             && !has_other_fastlog(fs, parent_of(file), fastlog)
     });
-    files.order_by_key(|file| !fastlog.starts_with(parent_of(file)));
+    files.sort_by_key(|file| !fastlog.starts_with(parent_of(file)));
     let name = state.path.as_deref().and_then(Path::file_name);
     if let Some(named) = files.iter().find(|file| file.file_name() == name) {
         return Some(named.clone());

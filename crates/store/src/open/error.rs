@@ -17,7 +17,9 @@ use raftlog_vfs::Fs;
 #[non_exhaustive]
 pub struct OpenError {
     /// What went wrong.
-    pub cause: Box<Cause>,
+    pub error: Box<StoreError>,
+    /// The remedy of an error that is not damage. Damage has its remedy in its finding.
+    advice: Box<Option<Advice>>,
     /// What was recognised at the path before.
     pub found: Option<Found>,
     /// If the directory has no log: the server whose other files remain there.
@@ -25,40 +27,28 @@ pub struct OpenError {
     pub remains: Option<Box<(Owner, Claim)>>,
 }
 
-/// What went wrong in an [`OpenError`].
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum Cause {
-    /// The store is damaged, or its log is missing.
-    Damage(Finding),
-    /// As `Damage`, and the log cannot be told apart from these other parts of its file.
-    Hidden(Finding, Vec<String>),
-    /// Anything else, with its remedy if raftlog knows one.
-    Other(StoreError, Option<Advice>),
-}
-
 impl OpenError {
     /// The damage, if that is the cause.
     pub fn finding(&self) -> Option<&Finding> {
-        match &*self.cause {
-            Cause::Damage(finding) | Cause::Hidden(finding, _) => Some(finding),
-            Cause::Other(..) => None,
+        match &*self.error {
+            StoreError::Fault(finding) | StoreError::Hidden { fault: finding, .. } => Some(finding),
+            _ => None,
         }
     }
 
     /// The cause, unless it is damage.
     pub fn other(&self) -> Option<&StoreError> {
-        match &*self.cause {
-            Cause::Other(error, _) => Some(error),
-            Cause::Damage(_) | Cause::Hidden(..) => None,
+        match self.finding() {
+            Some(_) => None,
+            None => Some(&self.error),
         }
     }
 
     /// What to do about it.
     pub fn advice(&self) -> Option<&Advice> {
-        match &*self.cause {
-            Cause::Damage(finding) | Cause::Hidden(finding, _) => finding.advice.as_ref(),
-            Cause::Other(_, advice) => advice.as_ref(),
+        match self.finding() {
+            Some(finding) => finding.advice.as_ref(),
+            None => (*self.advice).as_ref(),
         }
     }
 }
@@ -97,8 +87,8 @@ impl OpenError {
     pub fn about(mut self, fs: &dyn Fs, path: &Path, found: Option<Found>) -> OpenError {
         self.found = self.found.or(found);
         let description = self.description().cloned();
-        let advice = match &mut *self.cause {
-            Cause::Damage(finding) | Cause::Hidden(finding, _) => {
+        let advice = match &mut *self.error {
+            StoreError::Fault(finding) | StoreError::Hidden { fault: finding, .. } => {
                 advise(finding, description.as_ref());
                 let new_id = match &description {
                     Some(description) => Advisor::of(description).new_id(),
@@ -109,11 +99,11 @@ impl OpenError {
                 }
                 &mut finding.advice
             }
-            Cause::Other(error, advice) => {
+            error => {
                 if matches!(error, StoreError::NotFound { .. }) && self.remains.is_none() {
                     self.remains = Owner::of(Observation::Remains(fs, path)).map(Box::new);
                 }
-                advice
+                &mut *self.advice
             }
         };
         if let Some(advice) = advice.as_mut().filter(|it| it.subject.as_os_str().is_empty()) {
@@ -122,11 +112,13 @@ impl OpenError {
         self
     }
 
-    pub(super) fn with_remedy(mut self, remedy: Remedy) -> OpenError {
-        if let Cause::Other(_, advice) = &mut *self.cause {
-            *advice = Some(Advice::specific(remedy, Path::new("").into()));
-        }
-        self
+    /// Adds the `advice` for an error that is not damage.
+    pub fn with_advice(self, advice: Option<Advice>) -> OpenError {
+        OpenError { advice: Box::new(advice), ..self }
+    }
+
+    pub(super) fn with_remedy(self, remedy: Remedy) -> OpenError {
+        self.with_advice(Some(Advice::specific(remedy, Path::new("").into())))
     }
 }
 
@@ -150,15 +142,9 @@ fn advise(finding: &mut Finding, description: Option<&Recognised>) {
     }
 }
 
-impl From<Cause> for OpenError {
-    fn from(cause: Cause) -> OpenError {
-        OpenError { cause: Box::new(cause), found: None, remains: None }
-    }
-}
-
 impl From<Finding> for OpenError {
     fn from(finding: Finding) -> OpenError {
-        Cause::Damage(finding).into()
+        StoreError::from(finding).into()
     }
 }
 
@@ -170,19 +156,21 @@ impl From<raftlog_model::IoError> for OpenError {
 
 impl From<StoreError> for OpenError {
     fn from(error: StoreError) -> OpenError {
-        OpenError::from(match error {
-            StoreError::Fault(fault) => Cause::Damage((*fault).into()),
-            StoreError::Hidden { fault, seen } => Cause::Hidden((*fault).into(), seen),
-            other => Cause::Other(other, None),
-        })
+        OpenError { error: Box::new(error), advice: Box::default(), found: None, remains: None }
+    }
+}
+
+impl From<OpenError> for StoreError {
+    fn from(error: OpenError) -> StoreError {
+        *error.error
     }
 }
 
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &*self.cause {
-            Cause::Damage(finding) | Cause::Hidden(finding, _) => finding.fmt(f),
-            Cause::Other(error, _) => error.fmt(f),
+        match self.finding() {
+            Some(finding) => finding.fmt(f),
+            None => self.error.fmt(f),
         }
     }
 }

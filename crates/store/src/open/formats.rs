@@ -36,7 +36,7 @@ pub fn not_followable(format: Format, path: &Path) -> StoreError {
     StoreError::Unsupported {
         path: path.to_owned(),
         what: format!("{format} cannot be followed"),
-        way_out: format!("`--follow` works with {followed} and {last_format}"),
+        next_step: format!("`--follow` works with {followed} and {last_format}"),
     }
 }
 

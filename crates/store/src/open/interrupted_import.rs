@@ -102,7 +102,7 @@ pub fn refuse_change(fs: &dyn Fs, log: Input<'_>) -> Result<(), StoreError> {
     Err(StoreError::Refused {
         path: copy,
         what: "an import into FastLog was interrupted".to_owned(),
-        way_out: "start the application once, which finishes the import, and stop it again"
+        next_step: "start the application once, which finishes the import, and stop it again"
             .to_owned(),
     })
 }

@@ -13,7 +13,7 @@ use crate::open::{Found, OpenStore, recognise};
 use crate::servers::{Recognised, has_usual_name};
 use crate::target::placeholder;
 use raftlog_model::remedy::{Advice, Obstacle, Remedy};
-use raftlog_model::{Finding, GroupId, IndexRange, LogIndex, Rule, Severity, Term};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
 /// The suffix that a runbook gave to the old log of each format.
@@ -39,7 +39,7 @@ pub(crate) fn note_kept_logs(
     let snapshot = snapshots.as_ref().and_then(|it| it.list().first()).map(|it| it.index);
     let read_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
     for finding in &mut description.findings {
-        let is_stray = (finding.code, finding.severity) == (Rule::STRAY_FILES, Severity::Warning);
+        let is_stray = (finding.code, finding.severity) == (Code::STRAY_FILES, Severity::Warning);
         let Some(place) = finding.place.clone().filter(|_| is_stray) else { continue };
         let own = (description.store.as_path(), description.format);
         let formats = formats_by_name(fs.as_ref(), &place.file, own);
@@ -84,7 +84,7 @@ pub(crate) fn note_kept_logs(
 /// to be ahead of the one in use stays a warning, because the node has lost entries.
 pub(crate) fn note_journaled_files(fs: &dyn Fs, description: &mut Recognised) {
     for finding in &mut description.findings {
-        let is_stray = (finding.code, finding.severity) == (Rule::STRAY_FILES, Severity::Warning);
+        let is_stray = (finding.code, finding.severity) == (Code::STRAY_FILES, Severity::Warning);
         let is_ahead = matches!(
             finding.remedy(),
             Some(Remedy::Rearrange(..) | Remedy::Rejoin(_) | Remedy::KeepOne)
@@ -126,7 +126,7 @@ pub fn kept_beside(fs: &Arc<dyn Fs>, log: &Recognised) -> Vec<PathBuf> {
 
 /// The kept log that `finding` is about, if the log in use continues it.
 pub fn kept_log(finding: &Finding) -> Option<&Path> {
-    let is_note = (finding.code, finding.severity) == (Rule::STRAY_FILES, Severity::Info);
+    let is_note = (finding.code, finding.severity) == (Code::STRAY_FILES, Severity::Info);
     let is_unneeded = matches!(finding.remedy(), Some(Remedy::MoveAway(Obstacle::Unneeded, _)));
     finding.file().filter(|_| is_note && is_unneeded)
 }

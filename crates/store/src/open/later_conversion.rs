@@ -21,7 +21,7 @@ use crate::open::{Found, Input, OpenStore, Opener, recognise};
 use crate::servers::original_of;
 use crate::target::placeholder::Placeholder;
 use raftlog_model::remedy::{Advice, Loss, Procedure, Remedy};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
 /// What [`check_old_log`] has found.
@@ -57,7 +57,7 @@ pub(super) fn note_later_conversion(
     let log = description.store.as_path();
     let mut put_back = None;
     for finding in &mut description.findings {
-        let is_stray = (finding.code, finding.severity) == (Rule::STRAY_FILES, Severity::Warning);
+        let is_stray = (finding.code, finding.severity) == (Code::STRAY_FILES, Severity::Warning);
         let Some(place) = finding.place.clone() else { continue };
         if !is_stray || original_of(&place.file).is_some() {
             continue;
@@ -133,8 +133,9 @@ pub fn check_old_log(
     before_start: bool,
 ) -> Option<OldLogFinding> {
     let files = Input::from(opened).app_files(fs.as_ref())?;
-    let old_log = files.old_log.as_deref()?;
-    let is_of_other_node = files.is_detached || files.is_beside_original;
+    let unrecorded = files.log_of_old_build(fs.as_ref());
+    let old_log = files.old_log.as_deref().or(unrecorded.as_deref())?;
+    let is_of_other_node = (files.is_detached && unrecorded.is_none()) || files.is_beside_original;
     if is_of_other_node || Placeholder::at(fs.as_ref(), old_log).is_some() {
         return None;
     }
@@ -212,11 +213,11 @@ fn check_old_file(
              replaced this file",
             files.fastlog.display()
         );
-        Finding::note(Rule::HARMFUL_START, found).at(place_of(old_log))
+        Finding::note(Code::HARMFUL_START, found).at(place_of(old_log))
     } else {
         let found = "this FastLog is unused. Unless the application imports the redb log, it starts \
             on this FastLog only after the redb file is retired";
-        Finding::note(Rule::STRAY_FILES, found).at(place_of(&files.fastlog))
+        Finding::note(Code::STRAY_FILES, found).at(place_of(&files.fastlog))
     };
     // An unused copy may be a trial, so its step matters only before a start.
     if has_run || before_start {
@@ -247,7 +248,7 @@ pub fn outdated_conversion(
         Some(is_from_log && succession == Succession::FastLogIsOutdated)
     };
     let findings = opened.description.findings.iter();
-    let strays = findings.filter(|finding| finding.code == Rule::STRAY_FILES);
+    let strays = findings.filter(|finding| finding.code == Code::STRAY_FILES);
     let strays = strays.filter_map(|finding| finding.file().map(Path::to_path_buf));
     [usual_fastlog(log)].into_iter().chain(strays).find(|path| is_outdated(path) == Some(true))
 }
@@ -262,7 +263,7 @@ fn divergence(old_log: &Path, fastlog: &Path) -> Finding {
         "this log and {} each have entries or a vote that the other lacks",
         fastlog.display()
     );
-    Finding::note(Rule::HARMFUL_START, found)
+    Finding::note(Code::HARMFUL_START, found)
         .at(place_of(old_log))
         .as_severity(Severity::Warning)
         .with_remedy(choose_log())
@@ -273,13 +274,13 @@ fn replaced_placeholder(old_log: &Path, fastlog: &Path) -> Finding {
         "this log has replaced the placeholder of {}, but lacks writes of that FastLog",
         fastlog.display()
     );
-    Finding::note(Rule::HARMFUL_START, found).at(place_of(old_log)).as_severity(Severity::Warning)
+    Finding::note(Code::HARMFUL_START, found).at(place_of(old_log)).as_severity(Severity::Warning)
 }
 
 fn missing_placeholder(path: &Path) -> Finding {
     let found = "the placeholder is missing, so the redb build would start with an empty log";
     let step = "Start only the FastLog build of the application on this node";
-    Finding::note(Rule::STRAY_FILES, found)
+    Finding::note(Code::STRAY_FILES, found)
         .at(place_of(path))
         .as_severity(Severity::Info)
         .with_remedy(Remedy::from(Procedure::sentence("keep-fastlog", Loss::Nothing, step)))
@@ -307,7 +308,7 @@ fn outdated(old: &OpenStore, path: &Path, fastlog: &dyn Store) -> Finding {
              deleted or replaced since, keep this FastLog: it has the node's only copy of its entries"
         );
     }
-    Finding::note(Rule::STRAY_FILES, found)
+    Finding::note(Code::STRAY_FILES, found)
         .at(place_of(path))
         .as_severity(Severity::Info)
         .with_remedy(Remedy::from(Procedure::sentence("convert-again", loss, &step)))

@@ -12,7 +12,7 @@ use crate::journal::{self, GroupEnd, Status};
 use crate::open::OpenStore;
 use crate::open::app_files::{has_lost_records, is_same_place};
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Finding, GroupId, IndexRange, LogState, Rule, Severity};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
 /// The finding for a redb log that ends before the missing FastLog to which its node was converted.
@@ -77,5 +77,5 @@ fn missing_fastlog(log: &Path, fastlog: &Path, end: &GroupEnd) -> Finding {
          backup",
     ];
     let remedy = Procedure::sentences("find-log", Loss::OwnCopyOrLaterWrites, steps);
-    Finding::note(Rule::STRAY_FILES, found).at(place_of(log)).with_remedy(Remedy::from(remedy))
+    Finding::note(Code::STRAY_FILES, found).at(place_of(log)).with_remedy(Remedy::from(remedy))
 }

@@ -39,13 +39,13 @@ use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
 use crate::servers::{self, Commands, Recognised, Site, UNKNOWN_PROGRAM, is_of_known_server};
-use raftlog_model::{GroupId, IndexRange, LogIndex, Rule, Severity};
+use raftlog_model::{Code, GroupId, IndexRange, LogIndex, Severity};
 use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
 
 #[doc(hidden)]
 pub use crate::api::OpenOptions;
 pub use detect::{Found, recognise};
-pub use error::{Cause, OpenError};
+pub use error::OpenError;
 #[doc(hidden)]
 pub use hidden_log::hidden_log;
 #[doc(hidden)]
@@ -60,7 +60,6 @@ pub use procedures::RETIRE_REDB_FILE;
 #[doc(hidden)]
 pub use {
     crate::api::SinkOptions,
-    crate::compat::open::*,
     crate::formats::{format_of_remains, note_in_target},
     crate::io::lock::lock_shared,
     formats::*,
@@ -142,7 +141,7 @@ impl OpenStore {
         clock: &dyn Clock,
     ) -> Result<OpenStore, StoreError> {
         let is_hidden =
-            self.store.opening_findings().iter().any(|finding| finding.code == Rule::OLDER_COMMIT);
+            self.store.opening_findings().iter().any(|finding| finding.code == Code::OLDER_COMMIT);
         if self.description.format != Format::BoltDb || !is_hidden {
             return Ok(self);
         }
@@ -233,7 +232,7 @@ impl Opener<'_> {
             Found::Archive(_) => Err(OpenError::from(StoreError::Unsupported {
                 path: path.to_owned(),
                 what: "this is an archive, not a store".to_owned(),
-                way_out: "verify the archive, or restore it to see its files".to_owned(),
+                next_step: "verify the archive, or restore it to see its files".to_owned(),
             })),
         };
         opened.map_err(|error| error.about(self.fs.as_ref(), path, Some(found)))
@@ -257,7 +256,7 @@ impl Opener<'_> {
             Found::Archive(_) => Err(StoreError::Unsupported {
                 path: path.to_owned(),
                 what: "raftlog cannot repair an archive".to_owned(),
-                way_out: "restore it, and then repair that directory".to_owned(),
+                next_step: "restore it, and then repair that directory".to_owned(),
             }),
         };
         opened.map_err(|error| OpenError::from(error).about(self.fs.as_ref(), path, Some(found)))
@@ -280,13 +279,8 @@ impl Opener<'_> {
         let opener = Opener { options, ..self };
         let driver = driver_of(format);
         let store = opener.drive(&mut description, watch, |opening| {
-            if level == Level::Full {
-                driver.open_for_check(opening)
-            } else {
-                driver.open_or_find(opening)
-            }
+            if level == Level::Full { driver.open_for_check(opening) } else { driver.open(opening) }
         })?;
-        let store = store.map_err(|finding| *finding)?;
         if format.facts().is_directory {
             add_linked_files(fs.as_ref(), store.as_ref(), &mut description);
         }
@@ -317,7 +311,7 @@ impl Opener<'_> {
     /// The layout for reading a redb `log`, if the journal of a change or the FastLog beside the log
     /// has recorded one.
     fn layout_of_node(self, log: &Recognised) -> Result<Option<ConfirmedLayout>, StoreError> {
-        if log.format != Format::Redb || self.options.redb.schema.is_some() {
+        if log.format != Format::Redb || self.options.redb.has_schema() {
             return Ok(None);
         }
         let of_change = journal::layout_in(&journal::concerning(self.fs.as_ref(), &log.store)?);

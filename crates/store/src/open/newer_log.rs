@@ -8,7 +8,7 @@ use crate::io::shell::unused_name;
 use crate::open::OpenStore;
 use crate::servers::{has_usual_name, original_of};
 use raftlog_model::remedy::{Advice, Disorder, FileChange, Obstacle, Precaution, Rejoin, Remedy};
-use raftlog_model::{Finding, GroupId, IndexRange, LogId, LogIndex, Order, Rule, Severity, Term};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogId, LogIndex, Severity, Term};
 use raftlog_vfs::{Clock, Fs};
 
 /// A log's last entry and current term.
@@ -116,7 +116,7 @@ pub(crate) fn report_newer_logs(
         }
     }
     // Only the newest of several logs can take the place of the opened one.
-    swaps.order();
+    swaps.sort();
     for (.., at) in swaps.into_iter().rev().skip(1) {
         let advice = description.findings.get_mut(at).and_then(|it| it.advice.as_mut());
         advice.into_iter().for_each(|advice| advice.remedy = Remedy::KeepOne);
@@ -158,7 +158,7 @@ fn comparison((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd))
         "{other}: a newer log than the one that the server opens.\nIt ends with entry {index} of term \
          {term}, but {log} "
     );
-    let finding = Finding::note(Rule::STRAY_FILES, found).as_severity(Severity::Warning);
+    let finding = Finding::note(Code::STRAY_FILES, found).as_severity(Severity::Warning);
     match own.last {
         LogId { index: LogIndex(0), .. } => finding
             .and("is empty: the server created an empty log, or was given an older copy")

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::api::{
     Format, HeadPiece, Level, OpenOptions, RedbFormat, SinkOptions, Store, StoreError,
 };
-use crate::open::{Opened, create_sink, open};
+use crate::open::{OpenStore, create_sink};
 use crate::target::{LogSink, Target};
 use raftlog_model::{
     AppendInstant, AppendTime, Candidate, Entry, EntryExtra, EntryKind, GroupId, HardState,
@@ -20,6 +20,15 @@ use raftlog_vfs::sim::{
     CallNo, Fault as Failure, FaultPlan, ImageSampling, Profile, Refusal, SimClock, SimFs,
 };
 use raftlog_vfs::{Clock, Fs, LockMode, OpenMode, Vfs};
+
+fn open(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn raftlog_vfs::Clock,
+    path: &Path,
+    options: &OpenOptions,
+) -> Result<OpenStore, StoreError> {
+    Ok(OpenStore::open(fs, clock, path, options, &mut crate::api::unwatched)?)
+}
 
 const TARGET: &str = "/copy.redb";
 /// Argument of [`Target::check`]: leftovers of an interrupted run are replaced.
@@ -85,7 +94,7 @@ fn write(fs: &Arc<dyn Fs>, format: RedbFormat, last: LastEntrySize) -> Result<()
     sink.seal()?.publish().map(|_| ())
 }
 
-fn opened(fs: &Arc<dyn Fs>, clock: &dyn Clock, path: &Path) -> Result<Opened, StoreError> {
+fn opened(fs: &Arc<dyn Fs>, clock: &dyn Clock, path: &Path) -> Result<OpenStore, StoreError> {
     open(fs, clock, path, &OpenOptions::default())
 }
 
@@ -160,7 +169,7 @@ fn a_published_target_survives_every_crash() {
     for image in sim.disk().images(tries).distinct() {
         let after: Arc<dyn Fs> = Arc::new(SimFs::on(image.disk));
         let opened = opened(&after, &SimClock::new(), Path::new(TARGET)).expect("opens");
-        assert!(opened.store.opening_faults().is_empty());
+        assert!(opened.store.opening_findings().is_empty());
         assert_complete(opened.store.as_ref(), LastEntrySize::Large);
         crashes += 1;
     }
@@ -282,7 +291,7 @@ fn a_full_check_caches_entry_heads_unless_the_log_is_damaged() {
         let opened = opened(fs, &SimClock::default(), Path::new(TARGET)).expect("opened");
         let before = groups.each_ref().map(|group| outline(opened.store.as_ref(), group));
         let checked = opened.store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-        let is_sound = checked.expect("checked").faults.is_empty();
+        let is_sound = checked.expect("checked").findings.is_empty();
         let after = groups.each_ref().map(|group| outline(opened.store.as_ref(), group));
         (before, after, is_sound)
     };

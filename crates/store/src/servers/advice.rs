@@ -13,25 +13,25 @@ use raftlog_model::change::{Action, Losses};
 use raftlog_model::remedy::{
     Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect,
 };
-use raftlog_model::{FaultKind, Finding, Findings, IndexRange, LogIndex, Rule, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Findings, IndexRange, LogIndex, Severity};
 
 /// Errors after which a log that cannot be repaired is of no use to its node.
-const NEEDS_NEW_LOG: [Rule; 10] = [
-    Rule::CONFLICTING_ENTRIES,
-    Rule::COMMIT_BEYOND_LOG,
-    Rule::LOW_TERM,
-    Rule::GAP_AFTER_SNAPSHOT,
-    Rule::TERM_MISMATCH,
-    Rule::DAMAGE,
-    Rule::STATE_MISMATCH,
-    Rule::DAMAGED_DATABASE,
-    Rule::WRONG_INDEX,
-    Rule::UNDECODABLE,
+const NEEDS_NEW_LOG: [Code; 10] = [
+    Code::CONFLICTING_ENTRIES,
+    Code::COMMIT_BEYOND_LOG,
+    Code::LOW_TERM,
+    Code::GAP_AFTER_SNAPSHOT,
+    Code::TERM_MISMATCH,
+    Code::DAMAGE,
+    Code::STATE_MISMATCH,
+    Code::DAMAGED_DATABASE,
+    Code::WRONG_INDEX,
+    Code::UNDECODABLE,
 ];
 
 /// Errors for which raftlog has a remedy only if it knows the server.
-const STOPS_SERVER: [Rule; 4] =
-    [Rule::HOLE, Rule::MISSING_TERM, Rule::MISSING_FILES, Rule::IMPOSSIBLE_STATE];
+const STOPS_SERVER: [Code; 4] =
+    [Code::HOLE, Code::MISSING_TERM, Code::MISSING_FILES, Code::IMPOSSIBLE_STATE];
 
 /// What decides the remedy of a finding.
 pub struct Advisor<'a> {
@@ -160,7 +160,7 @@ impl<'a> Advisor<'a> {
         let format = &self.description.format;
         let is_alone = |log: &Log| log.is_only_voter() == Some(true) && log.last.is_some();
         finding.is_error()
-            && matches!(finding.code, Rule::LOW_TERM | Rule::MISSING_TERM)
+            && matches!(finding.code, Code::LOW_TERM | Code::MISSING_TERM)
             && self.log_of(finding).is_some_and(|log| {
                 log.group.name().is_none() && is_hashicorp_log(*format, &log.state)
             })
@@ -171,7 +171,7 @@ impl<'a> Advisor<'a> {
 
     /// An only voter that skips or misreads one command has more than its last backup.
     fn for_skipped_command(&self, finding: &Finding) -> Option<Remedy> {
-        let index = finding.index.filter(|_| finding.code == Rule::UNDECODABLE)?;
+        let index = finding.index.filter(|_| finding.code == Code::UNDECODABLE)?;
         let case = Case::in_log(finding, self.log_of(finding)?);
         let server = self.description.server()?;
         let (name, effect) = (server.name, server.effect(self.description, case));
@@ -207,7 +207,7 @@ impl<'a> Advisor<'a> {
         let own = self.description.ownership.as_ref()?.node.as_ref();
         // A node that was removed has its own id, and must not take another.
         let mut earlier = log.founders.iter().chain(&log.earlier).flat_map(|it| &it.servers);
-        let is_stranger = finding.code == Rule::DOUBTFUL_MEMBERS
+        let is_stranger = finding.code == Code::DOUBTFUL_MEMBERS
             && finding.severity > Severity::Info
             && own.is_some_and(|own| {
                 finding.facts.found().as_ref() == Some(own) && earlier.all(|it| it.id != *own)
@@ -254,7 +254,7 @@ impl<'a> Advisor<'a> {
     fn on_state_file(&self, finding: &Finding, log: &Log) -> Option<Remedy> {
         let Recognised { store, other_logs, .. } = self.description;
         let state = self.description.server()?.files.state_file.and(log.state.snapshot_id())?;
-        let is_gap = matches!(finding.code, Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT);
+        let is_gap = matches!(finding.code, Code::HOLE | Code::GAP_AFTER_SNAPSHOT);
         (is_gap && other_logs.is_empty()).then(|| without_log(store, state.index))
     }
 
@@ -271,7 +271,7 @@ impl<'a> Advisor<'a> {
         }
         let needed = snapshot.next()?;
         let are_in_files = (first_in_files(files)?..log.first?.index).contains(&needed);
-        (finding.code == Rule::GAP_AFTER_SNAPSHOT && are_in_files && !log.is_damaged)
+        (finding.code == Code::GAP_AFTER_SNAPSHOT && are_in_files && !log.is_damaged)
             .then_some(Remedy::Repair(RepairEffect::Completes))
     }
 
@@ -286,27 +286,27 @@ impl<'a> Advisor<'a> {
             let snapshot = log.state.snapshot.as_ref().map(|snapshot| snapshot.index);
             log.last.is_some_and(|last| Some(last.index) < snapshot)
         });
-        if finding.code == Rule::GAP_AFTER_SNAPSHOT && format.is_gapless() && ends_before_snapshot {
+        if finding.code == Code::GAP_AFTER_SNAPSHOT && format.is_gapless() && ends_before_snapshot {
             return Some(Remedy::Repair(RepairEffect::Saves));
         }
         if self.needs_higher_term(finding) {
             return Some(Remedy::Repair(RepairEffect::Saves));
         }
-        let is_harmless_ghost = (finding.code, finding.severity) == (Rule::GHOST, Severity::Info);
+        let is_harmless_ghost = (finding.code, finding.severity) == (Code::GHOST, Severity::Info);
         let is_repairable = match finding.code {
             // Only the reader knows whether a repair helps with a torn write (R114), a log that does
             // not match its state machine (R118), or one that its library refuses (R121).
-            Rule::TORN_WRITE | Rule::STATE_MISMATCH | Rule::REFUSED_DATA => false,
+            Code::TORN_WRITE | Code::STATE_MISMATCH | Code::REFUSED_DATA => false,
             // An older commit was read. The newest one may still have readable entries.
-            Rule::OLDER_COMMIT => true,
+            Code::OLDER_COMMIT => true,
             _ => is_error,
         };
         if is_repairable
             && !format.facts().repaired.is_empty()
-            && format.repair_may_help_with(finding.code.into())
+            && format.repair_may_help_with(finding.code)
         {
             Some(Remedy::Repair(RepairEffect::Saves))
-        } else if format.is_cured_by_copy(finding.code.into()) && !is_harmless_ghost {
+        } else if format.is_cured_by_copy(finding.code) && !is_harmless_ghost {
             Some(Remedy::Copy(format.as_str()))
         } else {
             None

@@ -8,7 +8,7 @@ use crate::servers::damaged_pages::{
     are_all_covered, has_lost_end, has_lost_freelist, ignores_command, is_still_decoded,
 };
 use crate::servers::questions::{Case, Checkup, Effect, Outlook};
-use raftlog_model::{FaultKind, Rule, Term};
+use raftlog_model::{Code, FaultKind, Term};
 
 /// The outlook by the server's `own` rules, and by these where they do not decide.
 pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> Outlook {
@@ -22,7 +22,7 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
         Effect::Fails
             if is_boltdb
                 && are_all_listed
-                && case.code() == (Rule::DAMAGED_DATABASE, true)
+                && case.code() == (Code::DAMAGED_DATABASE, true)
                 && is_still_decoded(node, case) == Some(true) =>
         {
             Effect::Unknown
@@ -31,7 +31,7 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
             if is_boltdb
                 && !has_state_file
                 && case.is_only_voter
-                && case.finding.code == Rule::OLDER_COMMIT
+                && case.finding.code == Code::OLDER_COMMIT
                 && ignores_command(node, case) == Some(true) =>
         {
             Effect::Loses
@@ -39,7 +39,7 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
         Effect::Unknown if is_boltdb && (has_lost_end(case) || has_lost_freelist(node, case)) => {
             Effect::Fails
         }
-        Effect::Unknown if fails_later && case.finding.code == Rule::DAMAGED_DATABASE => {
+        Effect::Unknown if fails_later && case.finding.code == Code::DAMAGED_DATABASE => {
             Effect::Limited
         }
         Effect::Unknown if are_all_listed && case.is_covered => effect(node, case),
@@ -52,7 +52,7 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
         }
         Effect::Unknown if is_boltdb && are_all_listed && has_no_term(case) => Effect::Harmless,
         // "failed to get last log"
-        Effect::Unknown if case.is_at_end && case.code() == (Rule::UNDECODABLE, true) => {
+        Effect::Unknown if case.is_at_end && case.code() == (Code::UNDECODABLE, true) => {
             Effect::Fails
         }
         decided => decided,
@@ -62,7 +62,7 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
 /// Whether the log of an only voter is from before its snapshot. The library stores a term before it
 /// takes a snapshot in it. The server starts as it does without any log.
 fn is_older_copy(case: Case<'_>) -> bool {
-    case.code() == (Rule::LOW_TERM, true)
+    case.code() == (Code::LOW_TERM, true)
         && case.finding.index.is_none()
         && case.ends_before_snapshot
         && case.is_only_voter
@@ -72,7 +72,7 @@ fn is_older_copy(case: Case<'_>) -> bool {
 /// Whether an entry has lost its term. No leader has the term 0, so the entry is no older one, and
 /// nobody compares the terms of an only voter.
 fn has_no_term(case: Case<'_>) -> bool {
-    case.finding.code == Rule::FALLING_TERM
+    case.finding.code == Code::FALLING_TERM
         && case.finding.term == Some(Term(0))
         && case.is_only_voter
         && !case.is_log_damaged
@@ -81,12 +81,12 @@ fn has_no_term(case: Case<'_>) -> bool {
 fn effect(node: &Checkup<'_>, case: Case<'_>) -> Effect {
     let finding = case.finding;
     match (node.description.format, finding.code) {
-        (Format::BoltDb, Rule::UNDECODABLE | Rule::WRONG_INDEX) => Effect::Harmless,
-        (Format::RaftWal, Rule::DAMAGE) if matches!(finding.facts, FaultKind::Checksum { .. }) => {
+        (Format::BoltDb, Code::UNDECODABLE | Code::WRONG_INDEX) => Effect::Harmless,
+        (Format::RaftWal, Code::DAMAGE) if matches!(finding.facts, FaultKind::Checksum { .. }) => {
             Effect::Harmless
         }
         // The rest of the log ends before the snapshot, so every append is "non-monotonic".
-        (Format::RaftWal, Rule::DAMAGE)
+        (Format::RaftWal, Code::DAMAGE)
             if case.follows_entries && cuts_tail(finding, &node.description.files) =>
         {
             Effect::Fails

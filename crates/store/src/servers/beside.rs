@@ -10,7 +10,7 @@ use crate::io::files::bytes_at;
 use crate::servers::Recognised;
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::{Fs, OpenMode};
 
 const SMALL_BYTES_MAX: usize = 1 << 20;
@@ -30,7 +30,7 @@ pub(super) fn own_file(node: &Recognised, name: &str) -> Option<PathBuf> {
 pub(super) fn unreadable(fs: &dyn Fs, file: &Path) -> Option<Finding> {
     (fs.metadata(file).is_ok() && read(fs, file).is_none()).then(|| {
         let finding = Finding::note(
-            Rule::UNCHECKED,
+            Code::UNCHECKED,
             "raftlog cannot read this file, which the server loads when it starts",
         );
         finding.at(place_of(file)).as_severity(Severity::Warning)
@@ -39,7 +39,7 @@ pub(super) fn unreadable(fs: &dyn Fs, file: &Path) -> Option<Finding> {
 
 /// The error for a file with which its server does not start.
 pub(super) fn refused(file: &Path, found: &str) -> Finding {
-    Finding::note(Rule::REFUSED_DATA, found).at(place_of(file)).as_severity(Severity::Error)
+    Finding::note(Code::REFUSED_DATA, found).at(place_of(file)).as_severity(Severity::Error)
 }
 
 /// Moves `files` away. `then` says what the server does without them.

@@ -7,7 +7,7 @@ use crate::containers::bolt::{Metas, PageId, Pages, is_no_tree_page, read_metas}
 use crate::containers::btree::KEY_OF_PAGE;
 use crate::formats::boltdb::{has_command_from, has_only_long_value};
 use crate::servers::questions::{Case, Checkup};
-use raftlog_model::{FaultKind, Rule};
+use raftlog_model::{Code, FaultKind};
 use raftlog_vfs::{OpenMode, VfsFile};
 
 /// Whether the server cannot find the entries at the end of its log. bbolt overlooks some other damage,
@@ -22,7 +22,7 @@ pub(super) fn has_lost_end(case: Case<'_>) -> bool {
         FaultKind::Field { what: KEY_OF_PAGE, .. } => case.is_replayed,
         ref facts => is_no_tree_page(facts) && case.is_replayed,
     };
-    case.code() == (Rule::DAMAGED_DATABASE, true) && case.is_at_end && is_lost
+    case.code() == (Code::DAMAGED_DATABASE, true) && case.is_at_end && is_lost
 }
 
 /// Whether it is about a file that ends before its freelist. The server reads that page from its memory
@@ -34,7 +34,7 @@ pub(super) fn has_lost_freelist(node: &Checkup<'_>, case: Case<'_>) -> bool {
         meta.freelist?.0.checked_mul(meta.page_bytes)
     };
     let place = case.finding.place.as_ref().filter(|it| *it.file == *node.description.store);
-    case.code() == (Rule::DAMAGED_DATABASE, true)
+    case.code() == (Code::DAMAGED_DATABASE, true)
         && place.is_some_and(|it| {
             it.offset_bytes >= found_bytes && Some(it.offset_bytes) == freelist_at()
         })
@@ -43,7 +43,7 @@ pub(super) fn has_lost_freelist(node: &Checkup<'_>, case: Case<'_>) -> bool {
 /// Whether pages are damaged, and the server meets them only when it trims its log or sends their entries.
 pub(super) fn are_all_covered(node: &Checkup<'_>) -> bool {
     let mut damaged =
-        node.cases.iter().filter(|it| it.code() == (Rule::DAMAGED_DATABASE, true)).peekable();
+        node.cases.iter().filter(|it| it.code() == (Code::DAMAGED_DATABASE, true)).peekable();
     damaged.peek().is_some()
         && damaged.all(|it| it.is_covered && it.follows_entries)
         && has_freelist(node) == Some(true)

@@ -8,7 +8,7 @@ use crate::servers::questions::{Claim, Observation};
 use crate::servers::releases::{LogStore, Release, Releases};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, decoders};
 use raftlog_model::remedy::{Precaution, Remedy};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::Fs;
 
 const BOTH: Facts = Facts {
@@ -117,7 +117,7 @@ fn missing_log() -> Finding {
     let message = "the log is missing: a Dgraph Alpha keeps it in this directory, unless --wal \
         specifies another directory";
     let harm = "it would create an empty log and lose its vote";
-    Finding::expecting(Rule::DAMAGED_DATABASE, message, "a Raft log", None)
+    Finding::expecting(Code::DAMAGED_DATABASE, message, "a Raft log", None)
         .with_precaution(Precaution::Mount(". If the log is on a separate disk"))
         .with_precaution(Precaution::StayStopped { server: "the server without its log", harm })
         .with_remedy(Remedy::KeepAndRejoin { survivor: None })
@@ -133,7 +133,7 @@ fn new_log_beside_data(
     let message = "the log has no entries, but the directory p contains data.\nUnless that data \
         comes from a recent bulk load, the log was recreated: Zero gives this node its old id \
         again, and the node rejoins without its entries and its vote";
-    let finding = Finding::expecting(Rule::DAMAGED_DATABASE, message, "a log with entries", None);
+    let finding = Finding::expecting(Code::DAMAGED_DATABASE, message, "a log with entries", None);
     let finding = finding.at(place_of(&node.store)).as_severity(Severity::Warning);
     (has_data && log?.is_new()).then(|| finding.with_remedy(rebuild_replica()))
 }

@@ -346,7 +346,7 @@ pub type Look<T> = fn(&dyn Fs, &Recognised) -> T;
 
 impl Facts {
     /// The facts of a server of which nothing is known.
-    pub const NONE: Facts = Facts {
+    pub(crate) const NONE: Facts = Facts {
         id: "",
         name: "",
         source: "",
@@ -461,7 +461,7 @@ impl Facts {
         Spot::any_is(self.log.opens, format, store) && !self.keeps_copy(format, store)
     }
 
-    pub fn keeps_copy(&self, format: Format, copy: &Path) -> bool {
+    pub(crate) fn keeps_copy(&self, format: Format, copy: &Path) -> bool {
         Spot::any_is(self.log.kept_copies, format, copy)
     }
 
@@ -470,17 +470,8 @@ impl Facts {
         self.log.homes.iter().find_map(|home| home.above(format, store)).map(Path::to_owned)
     }
 
-    /// Where it expects its log below a directory that is called `name`, and that `has` some names.
-    pub fn expected_log(&self, name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
-        self.log
-            .expects
-            .iter()
-            .find(|expected| expected.fits(name, has))
-            .map(|expected| expected.log)
-    }
-
     /// Whether a check of `store` also covers `path`, a file outside the store.
-    pub fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
+    pub(crate) fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
         let is_usual = self.log.stores.first().is_some_and(|usual| usual.format == format);
         let is_beside = |pattern: &&str| match pattern.split_once("/*.") {
             Some((dir, end)) => {
@@ -494,7 +485,7 @@ impl Facts {
     }
 
     /// The file with its term and vote, if that is not the log.
-    pub fn stable_file(&self, format: Format, store: &Path) -> Option<PathBuf> {
+    pub(crate) fn stable_file(&self, format: Format, store: &Path) -> Option<PathBuf> {
         let [entries, stable] = self.files.two_files?;
         (format == Format::BoltDb && store.ends_with(entries)).then(|| store.with_file_name(stable))
     }
@@ -512,7 +503,7 @@ impl Facts {
     }
 
     /// The folder with its snapshots, if that is not `snapshots` beside the log.
-    pub fn snapshot_dir(&self, fs: &dyn Fs, store: &Path) -> Option<PathBuf> {
+    pub(crate) fn snapshot_dir(&self, fs: &dyn Fs, store: &Path) -> Option<PathBuf> {
         let mut folders = self.files.snapshot_folders.iter().map(|name| store.with_file_name(name));
         let used = folders.clone().find(|dir| fs.list(dir).is_ok_and(|names| !names.is_empty()));
         used.or_else(|| folders.find(|dir| fs.metadata(dir).is_ok()))
@@ -525,7 +516,7 @@ impl Facts {
     }
 
     /// When it opens a log of this format, if one in another format lies beside it.
-    pub fn opens_beside_other(&self, format: Format) -> &'static str {
+    pub(crate) fn opens_beside_other(&self, format: Format) -> &'static str {
         match self.log.beside_other.iter().find(|(own, _)| *own == format) {
             Some((_, words)) => words,
             None if format == Format::RaftWal => "only opened when raft.db is missing",

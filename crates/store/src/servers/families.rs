@@ -13,7 +13,7 @@ use crate::servers::snapshots::origin::{is_foreign_snapshot, is_mix_up};
 use crate::servers::snapshots::{META, vault};
 use crate::servers::{Owner, Site, UNKNOWN_PROGRAM, differ_in_one_byte};
 use raftlog_model::remedy::{Obstacle, Remedy};
-use raftlog_model::{FaultKind, Rule};
+use raftlog_model::{Code, FaultKind};
 use raftlog_vfs::parent_of;
 
 /// The directory `raft`, if the log lies where servers on hashicorp/raft keep it.
@@ -35,34 +35,34 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
         _ if is_mix_up(case.finding) => Effect::Fails,
         _ if case.lost_tail() == Some(LostTail::Gone) => Effect::Loses,
         _ if case.lost_tail() == Some(LostTail::Outdated) => Effect::Refuses,
-        (Rule::DAMAGED_DATABASE, true) if is_no_freelist(&case.finding.facts) => Effect::Refuses,
-        (Rule::DAMAGED_DATABASE, true) if hides_elements(&case.finding.facts) && case.is_at_end => {
+        (Code::DAMAGED_DATABASE, true) if is_no_freelist(&case.finding.facts) => Effect::Refuses,
+        (Code::DAMAGED_DATABASE, true) if hides_elements(&case.finding.facts) && case.is_at_end => {
             Effect::Loses
         }
-        (Rule::DAMAGED_DATABASE, false) if is_overlooked(&case.finding.facts) => Effect::Harmless,
+        (Code::DAMAGED_DATABASE, false) if is_overlooked(&case.finding.facts) => Effect::Harmless,
         _ if let Some(effect) = of_changed_description(case) => effect,
-        (Rule::STRAY_FILES, _) if case.is_only_voter && case.is_snapshot_ahead() => Effect::Loses,
-        (Rule::BROKEN_SNAPSHOT, _)
+        (Code::STRAY_FILES, _) if case.is_only_voter && case.is_snapshot_ahead() => Effect::Loses,
+        (Code::BROKEN_SNAPSHOT, _)
             if case.has_snapshot && case.is_only_voter && case.is_snapshot_ahead() =>
         {
             Effect::Loses
         }
-        (Rule::REFUSED_DATA, true) if case.file_name() == "node-id" => Effect::Refuses,
+        (Code::REFUSED_DATA, true) if case.file_name() == "node-id" => Effect::Refuses,
         // A start reads only the entries after the snapshot, and the last entry.
         _ if is_unindexed_segment(case.finding) && case.is_covered => Effect::Limited,
-        (Rule::DOUBTFUL_MEMBERS, true) if case.file_name() == "peers.json" => Effect::Refuses,
-        (Rule::BROKEN_SNAPSHOT, _) if case.has_snapshot => Effect::Harmless,
-        (Rule::BROKEN_SNAPSHOT, true) => Effect::Refuses,
-        (Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
-        (Rule::UNDECODABLE, true) if case.is_replayed => Effect::Fails,
-        (Rule::UNDECODABLE, false) if case.is_covered => Effect::Harmless,
-        (Rule::DAMAGE | Rule::MISSING_FILES | Rule::DAMAGED_DATABASE | Rule::UNDECODABLE, true)
+        (Code::DOUBTFUL_MEMBERS, true) if case.file_name() == "peers.json" => Effect::Refuses,
+        (Code::BROKEN_SNAPSHOT, _) if case.has_snapshot => Effect::Harmless,
+        (Code::BROKEN_SNAPSHOT, true) => Effect::Refuses,
+        (Code::HOLE | Code::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
+        (Code::UNDECODABLE, true) if case.is_replayed => Effect::Fails,
+        (Code::UNDECODABLE, false) if case.is_covered => Effect::Harmless,
+        (Code::DAMAGE | Code::MISSING_FILES | Code::DAMAGED_DATABASE | Code::UNDECODABLE, true)
             if case.lacks_entries =>
         {
             Effect::Fails
         }
-        (Rule::STRAY_FILES, false) if case.is_below("snapshots") => Effect::Harmless,
-        (Rule::TORN_WRITE | Rule::OLDER_COMMIT, false) => Effect::Torn,
+        (Code::STRAY_FILES, false) if case.is_below("snapshots") => Effect::Harmless,
+        (Code::TORN_WRITE | Code::OLDER_COMMIT, false) => Effect::Torn,
         _ => case.effect_of_leftover(),
     }
 }
@@ -71,12 +71,12 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
 fn of_changed_description(case: Case<'_>) -> Option<Effect> {
     let is_in_snapshot = [META, vault::STATE].contains(&case.file_name());
     match case.code() {
-        (Rule::DOUBTFUL_MEMBERS, true) if is_in_snapshot => Some(Effect::Fails),
+        (Code::DOUBTFUL_MEMBERS, true) if is_in_snapshot => Some(Effect::Fails),
         _ if !is_corrected(case.finding) => None,
-        (Rule::DOUBTFUL_MEMBERS | Rule::TERM_MISMATCH | Rule::LOW_TERM, _) => Some(Effect::Limited),
+        (Code::DOUBTFUL_MEMBERS | Code::TERM_MISMATCH | Code::LOW_TERM, _) => Some(Effect::Limited),
         // It applies entries twice, or skips them.
-        (Rule::BROKEN_SNAPSHOT, _) if case.is_replayed => Some(Effect::Limited),
-        (Rule::BROKEN_SNAPSHOT, _) if case.finding.index.is_some() => Some(Effect::Fails),
+        (Code::BROKEN_SNAPSHOT, _) if case.is_replayed => Some(Effect::Limited),
+        (Code::BROKEN_SNAPSHOT, _) if case.finding.index.is_some() => Some(Effect::Fails),
         _ => None,
     }
 }
@@ -84,9 +84,9 @@ fn of_changed_description(case: Case<'_>) -> Option<Effect> {
 /// The effect on Consul and Nomad, whose leader adds the servers that it meets in its gossip.
 pub(super) fn on_serf(case: Case<'_>) -> Effect {
     match case.code() {
-        (Rule::REFUSED_DATA, true) if is_mended_in_place(case) => Effect::Refuses,
+        (Code::REFUSED_DATA, true) if is_mended_in_place(case) => Effect::Refuses,
         // "not part of stable configuration, aborting election"
-        (Rule::REFUSED_DATA, false) if case.is_only_voter && case.file_name() == "node-id" => {
+        (Code::REFUSED_DATA, false) if case.is_only_voter && case.file_name() == "node-id" => {
             Effect::Fails
         }
         // It leads in term 1, and so takes its next snapshot for the oldest.
@@ -102,7 +102,7 @@ pub(super) fn on_serf(case: Case<'_>) -> Effect {
             Effect::Harmless
         }
         // A removed node starts, and serves once it is added again.
-        (Rule::DOUBTFUL_MEMBERS, false)
+        (Code::DOUBTFUL_MEMBERS, false)
             if case.finding.file().is_none() && case.finding.remedy().is_none() =>
         {
             Effect::Limited
@@ -115,18 +115,18 @@ pub(super) fn on_serf(case: Case<'_>) -> Effect {
 /// changed.
 fn is_lost_term(case: Case<'_>) -> bool {
     match (case.code(), &case.finding.facts) {
-        ((Rule::IMPOSSIBLE_STATE, _), FaultKind::Broken { found: Some(key), .. }) => {
+        ((Code::IMPOSSIBLE_STATE, _), FaultKind::Broken { found: Some(key), .. }) => {
             differ_in_one_byte(key, "CurrentTerm")
         }
         (_, FaultKind::Field { what: NAME_OF_CONF, .. }) => true,
-        (code, _) => code == (Rule::MISSING_TERM, true) && !case.is_log_gone(),
+        (code, _) => code == (Code::MISSING_TERM, true) && !case.is_log_gone(),
     }
 }
 
 /// Whether it says that the name of a key of the vote has changed.
 fn is_misnamed_vote(case: Case<'_>) -> bool {
     let FaultKind::Broken { found: Some(key), .. } = &case.finding.facts else { return false };
-    case.finding.code == Rule::IMPOSSIBLE_STATE
+    case.finding.code == Code::IMPOSSIBLE_STATE
         && ["LastVoteTerm", "LastVoteCand"].iter().any(|name| differ_in_one_byte(key, name))
 }
 
@@ -137,7 +137,7 @@ fn is_mended_in_place(case: Case<'_>) -> bool {
 
 /// What hashicorp/raft itself does, whatever the program: it panics at a gap before its log.
 pub(super) fn on_library(case: Case<'_>) -> Effect {
-    if case.code() == (Rule::GAP_AFTER_SNAPSHOT, true) { Effect::Fails } else { Effect::Unknown }
+    if case.code() == (Code::GAP_AFTER_SNAPSHOT, true) { Effect::Fails } else { Effect::Unknown }
 }
 
 /// The only voter of SOFAJRaft starts without its vote, but not with a damaged one.
@@ -146,7 +146,7 @@ pub(super) fn for_sofa_jraft(problem: &Problem<'_>) -> Option<Remedy> {
         return None;
     };
     let file = case.finding.file()?.to_owned();
-    let is_vote = case.is_only_voter && case.finding.code == Rule::IMPOSSIBLE_STATE;
+    let is_vote = case.is_only_voter && case.finding.code == Code::IMPOSSIBLE_STATE;
     is_vote.then(|| Remedy::MoveAway(Obstacle::Vote, vec![file]))
 }
 
@@ -156,22 +156,22 @@ pub(super) fn on_sofa_jraft(case: Case<'_>) -> Effect {
     let is_write_ahead_log = name.ends_with(".log");
     match case.code() {
         (
-            Rule::GAP_AFTER_SNAPSHOT
-            | Rule::BROKEN_SNAPSHOT
-            | Rule::STRAY_FILES
-            | Rule::IMPOSSIBLE_STATE,
+            Code::GAP_AFTER_SNAPSHOT
+            | Code::BROKEN_SNAPSHOT
+            | Code::STRAY_FILES
+            | Code::IMPOSSIBLE_STATE,
             true,
         ) => Effect::Refuses,
-        (Rule::DAMAGED_DATABASE, true) if name == "CURRENT" => Effect::Refuses,
-        (Rule::MISSING_TERM, true) if case.is_only_voter => Effect::Harmless,
-        (Rule::DAMAGE, true) if is_write_ahead_log => Effect::Loses,
+        (Code::DAMAGED_DATABASE, true) if name == "CURRENT" => Effect::Refuses,
+        (Code::MISSING_TERM, true) if case.is_only_voter => Effect::Harmless,
+        (Code::DAMAGE, true) if is_write_ahead_log => Effect::Loses,
         // Without a missing table, the database opens.
-        (Rule::MISSING_FILES, true) if !name.ends_with(".sst") => Effect::Loses,
-        (Rule::DAMAGE | Rule::MISSING_FILES | Rule::DAMAGED_DATABASE | Rule::HOLE, true) => {
+        (Code::MISSING_FILES, true) if !name.ends_with(".sst") => Effect::Loses,
+        (Code::DAMAGE | Code::MISSING_FILES | Code::DAMAGED_DATABASE | Code::HOLE, true) => {
             Effect::Fails
         }
-        (Rule::BROKEN_SNAPSHOT, false) => Effect::Harmless,
-        (Rule::TORN_WRITE, false) => Effect::Torn,
+        (Code::BROKEN_SNAPSHOT, false) => Effect::Harmless,
+        (Code::TORN_WRITE, false) => Effect::Torn,
         _ => case.effect_of_leftover(),
     }
 }

@@ -9,7 +9,7 @@ use crate::api::Format;
 use crate::formats::embedded::{Marks, RustLibrary};
 use crate::servers::{Facts, Log, Owner, Recognised, data_dir, is_hashicorp_log, usual_format_at};
 use raftlog_model::remedy::{Remedy, RepairEffect};
-use raftlog_model::{Finding, LogIndex, LogState, Rule, Severity};
+use raftlog_model::{Code, Finding, LogIndex, LogState, Severity};
 
 /// See [`Advice::new_id`](raftlog_model::remedy::Advice::new_id).
 pub type NewId = Option<&'static [&'static str]>;
@@ -39,7 +39,7 @@ pub fn leader_resends_entries(format: Format, state: &LogState) -> bool {
 }
 
 /// Whether a node needs a new id to rejoin. `state` is that of any of its logs, if one could be read.
-pub fn new_id(server: Option<Owner>, format: Format, state: Option<&LogState>) -> NewId {
+pub(crate) fn new_id(server: Option<Owner>, format: Format, state: Option<&LogState>) -> NewId {
     // A known server has its own procedure.
     if server.is_some_and(|server| server.is_known)
         || leader_resends_entries(format, state.unwrap_or(&LogState::default()))
@@ -120,7 +120,7 @@ pub fn commit_before_log(format: Format, log: &Log) -> Option<Finding> {
     let commit = log.state.hard.commit?;
     let message =
         format!("the commit index {commit} is below the snapshot at {needed}, so raft-rs {effect}");
-    let finding = Finding::note(Rule::IMPOSSIBLE_STATE, message).as_severity(severity);
+    let finding = Finding::note(Code::IMPOSSIBLE_STATE, message).as_severity(severity);
     let repair = Remedy::Repair(RepairEffect::RaisesCommit(needed));
     Some(finding.in_group(&log.group).with_remedy(marks.with_commit(needed).map(|_| repair)))
 }
@@ -134,10 +134,10 @@ pub fn prevents_start(finding: &Finding, log: &Log) -> bool {
     let Some(marks) = Marks::of(&log.state) else { return false };
     match (marks.library(), finding.code) {
         // `LogIndexNotFound`
-        (Some(RustLibrary::Openraft), Rule::GAP_AFTER_SNAPSHOT) => log.state.compacted.is_none(),
+        (Some(RustLibrary::Openraft), Code::GAP_AFTER_SNAPSHOT) => log.state.compacted.is_none(),
         // "hs.commit is out of range"
-        (Some(RustLibrary::RaftRs), Rule::COMMIT_BEYOND_LOG) => true,
-        (Some(RustLibrary::RaftRs), Rule::IMPOSSIBLE_STATE) => marks.needed_commit().is_some(),
+        (Some(RustLibrary::RaftRs), Code::COMMIT_BEYOND_LOG) => true,
+        (Some(RustLibrary::RaftRs), Code::IMPOSSIBLE_STATE) => marks.needed_commit().is_some(),
         _ => false,
     }
 }

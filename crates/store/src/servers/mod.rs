@@ -47,6 +47,8 @@ pub mod state_machine;
 pub mod undo;
 
 #[doc(hidden)]
+use raftlog_model::Remedy;
+
 pub use advice::Advisor;
 pub(crate) use commands::is_of_known_server;
 #[doc(hidden)]
@@ -83,9 +85,6 @@ pub use vault::ha_storage::recorded_without_secrets;
 pub use {dkron::jobs, questions::Questions, undo::Undo};
 #[doc(hidden)]
 pub use {dqlite::procedures::copy_reconfigured_log, procedures::steps_to_rejoin};
-
-#[doc(hidden)]
-pub use crate::compat::servers::*;
 
 /// Declares each module, and lists the `SERVERS` in it.
 macro_rules! servers {
@@ -129,4 +128,10 @@ servers! {
     mod dqlite;
     mod swarm;
     mod unknown;
+}
+
+/// The procedure for a `remedy` that moves the files of one server away, and so needs its words.
+pub fn procedure_of(remedy: &Remedy) -> Option<Remedy> {
+    let Remedy::MoveAway(obstacle, paths) = remedy else { return None };
+    etcd::procedures::moving_away(*obstacle, paths)
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::io::files::bytes_at;
 use crate::servers::{Commands, Facts, Recognised};
 use raftlog_model::remedy::Precaution;
-use raftlog_model::{Finding, Place, Rule, Server as Member, Severity};
+use raftlog_model::{Code, Finding, Place, Server as Member, Severity};
 use raftlog_vfs::Fs;
 
 /// How much of the file is read.
@@ -96,6 +96,6 @@ fn refusal(server: &Facts, path: PathBuf, bytes: &[u8], found: &str) -> Finding 
     let message = format!("node-id {found}, so {} does not start{unless}", server.name);
     let shown = format!("\"{}\"", bytes.get(..48).unwrap_or(bytes).escape_ascii());
     let place = Place { file: path.into(), offset_bytes: 0, len_bytes: bytes.len() as u64 };
-    let finding = Finding::expecting(Rule::REFUSED_DATA, message, "a UUID", Some(shown));
+    let finding = Finding::expecting(Code::REFUSED_DATA, message, "a UUID", Some(shown));
     finding.with_precaution(Precaution::WriteId).at(place).as_severity(Severity::Error)
 }

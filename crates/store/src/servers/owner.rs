@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use crate::api::Format;
 use crate::servers::questions::{Case, Checkup, Claim, Effect, Observation};
 use crate::servers::{Facts, Ownership, Questions, Recognised, all};
-use raftlog_model::{Findings, LogState, Order};
+use raftlog_model::{Findings, LogState};
 use raftlog_vfs::Fs;
 
 /// A server that raftlog knows, such as Consul. Later releases know more.
@@ -61,7 +61,7 @@ impl Owner {
     }
 
     /// The server that claims `observed`.
-    pub fn of(observed: Observation<'_>) -> Option<(Owner, Claim)> {
+    pub(crate) fn of(observed: Observation<'_>) -> Option<(Owner, Claim)> {
         let mut weak = None;
         for server in all() {
             match server.0.recognise(observed) {
@@ -74,7 +74,7 @@ impl Owner {
     }
 
     /// What one finding does to its next start.
-    pub fn effect(self, description: &Recognised, case: Case<'_>) -> Effect {
+    pub(crate) fn effect(self, description: &Recognised, case: Case<'_>) -> Effect {
         let node =
             Checkup { description, cases: vec![case], findings: &Findings::default(), fs: None };
         self.0.start(&node).effects.first().copied().unwrap_or(Effect::Unknown)
@@ -131,7 +131,7 @@ impl Site<'_> {
 pub fn listed(wanted: impl Fn(&Facts) -> bool) -> Vec<Owner> {
     let is_listed = |server: &Owner| server.position_in_lists.is_some() && wanted(server);
     let mut servers: Vec<Owner> = all().filter(is_listed).collect();
-    servers.order_by_key(|server| server.position_in_lists);
+    servers.sort_by_key(|server| server.position_in_lists);
     servers
 }
 

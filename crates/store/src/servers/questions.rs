@@ -10,13 +10,10 @@ use crate::servers::snapshots::{META, Snapshots, read_meta, vault};
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
 use crate::target::wal_placeholder;
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
-use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
+use raftlog_model::{Code, Finding, Findings, IndexRange, LogId, LogIndex, LogState, Server, Term};
 use raftlog_vfs::Fs;
 
 pub(crate) use crate::servers::owner::evidence::Evidence;
-
-#[doc(hidden)]
-pub use crate::compat::servers::old_names::*;
 
 /// What a server's [`Facts`] cannot say. The defaults claim nothing.
 pub trait Questions: Sync {
@@ -87,15 +84,15 @@ pub struct Claim {
 }
 
 impl Claim {
-    pub fn by(evidence: &'static str) -> Claim {
+    pub(crate) fn by(evidence: &'static str) -> Claim {
         Claim { evidence, ..Claim::default() }
     }
 
-    pub fn weakly(evidence: &'static str) -> Claim {
+    pub(crate) fn weakly(evidence: &'static str) -> Claim {
         Claim { is_weak: true, ..Claim::by(evidence) }
     }
 
-    pub fn of_node(evidence: &'static str, node: Option<String>) -> Claim {
+    pub(crate) fn of_node(evidence: &'static str, node: Option<String>) -> Claim {
         Claim { node, ..Claim::by(evidence) }
     }
 }
@@ -182,7 +179,7 @@ pub struct Outlook {
 impl Checkup<'_> {
     /// The outlook if each finding has its `effect`. Every answer must be one that `tests/drills` has
     /// seen on the real server, or cite its source; everything else is [`Effect::Unknown`].
-    pub fn outlook(&self, effect: impl Fn(Case<'_>) -> Effect) -> Outlook {
+    pub(crate) fn outlook(&self, effect: impl Fn(Case<'_>) -> Effect) -> Outlook {
         let effect = |case: &Case<'_>| {
             let own =
                 self.description.effect_of_format(case.finding).unwrap_or_else(|| effect(*case));
@@ -257,8 +254,8 @@ impl<'c> Case<'c> {
             self.snapshot_index().zip(last_missing).is_some_and(|(index, last)| index >= last.0);
         // A broken state file does not count as a snapshot, so every entry that it has applied is missed.
         let is_state = self.file_name() == vault::STATE && !self.has_snapshot;
-        self.code() == (Rule::BROKEN_SNAPSHOT, true)
-            && matches!(gap.code, Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT)
+        self.code() == (Code::BROKEN_SNAPSHOT, true)
+            && matches!(gap.code, Code::HOLE | Code::GAP_AFTER_SNAPSHOT)
             && (reaches || is_state)
     }
 
@@ -288,7 +285,7 @@ impl<'c> Case<'c> {
     }
 
     /// Its code, and whether it is an error.
-    pub(super) fn code(self) -> (Rule, bool) {
+    pub(super) fn code(self) -> (Code, bool) {
         (self.finding.code, self.finding.is_error())
     }
 
@@ -310,7 +307,7 @@ impl<'c> Case<'c> {
     pub(super) fn effect_of_leftover(self) -> Effect {
         let is_leftover = self.finding.file().is_some_and(is_leftover);
         match self.code() {
-            (Rule::STRAY_FILES, false) if is_leftover || self.is_unneeded() => Effect::Harmless,
+            (Code::STRAY_FILES, false) if is_leftover || self.is_unneeded() => Effect::Harmless,
             _ => Effect::Unknown,
         }
     }
@@ -506,7 +503,7 @@ impl RecoverySteps {
         Some(RecoverySteps { peers_json: Some(peers_json), ..way })
     }
 
-    pub fn new(start: String, join: impl Into<String>) -> RecoverySteps {
+    pub(crate) fn new(start: String, join: impl Into<String>) -> RecoverySteps {
         RecoverySteps {
             peers_json: None,
             start,

@@ -12,7 +12,7 @@ use crate::servers::set_aside::is_in_copied_folder;
 use crate::servers::snapshots::created_dir;
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name, is_hashicorp_log};
 use raftlog_model::remedy::{FileChange, Remedy};
-use raftlog_model::{Finding, LogState, Rule, Server, Severity};
+use raftlog_model::{Code, Finding, LogState, Server, Severity};
 use raftlog_store_core::app_files::AppFiles;
 use raftlog_vfs::{Fs, parent_of};
 
@@ -264,7 +264,7 @@ impl Recognised {
             server.members.id_source, listed.address
         );
         let finding = Finding::expecting(
-            Rule::DOUBTFUL_MEMBERS,
+            Code::DOUBTFUL_MEMBERS,
             message,
             &listed.address,
             Some(address.clone()),
@@ -285,7 +285,7 @@ impl Recognised {
         let file = Some(self.store.join(name)).filter(|file| fs.metadata(file).is_ok())?;
         let found = format!("{name} is {what}.\nIt may be newer than the repaired log");
         Some(
-            Finding::note(Rule::STRAY_FILES, found)
+            Finding::note(Code::STRAY_FILES, found)
                 .at(place_of(&file))
                 .with_remedy(save_copy(&self.path)),
         )
@@ -341,13 +341,13 @@ impl Recognised {
     /// something else has the place of the snapshots.
     pub(super) fn effect_of_format(&self, finding: &Finding) -> Option<Effect> {
         let ownership = self.ownership.as_ref()?;
-        let is_about_snapshots = finding.code == Rule::STRAY_FILES
+        let is_about_snapshots = finding.code == Code::STRAY_FILES
             && created_dir(self.format, &self.store)
                 .is_some_and(|dir| finding.file() == Some(&dir));
         if is_about_snapshots && finding.is_error() {
             return Some(Effect::Refuses);
         }
-        let is_about_log = finding.code == Rule::STRAY_FILES && finding.file() == Some(&self.store);
+        let is_about_log = finding.code == Code::STRAY_FILES && finding.file() == Some(&self.store);
         if !is_about_log || !finding.is_error() || ownership.server.reads(self.format)? {
             return None;
         }

@@ -6,8 +6,6 @@ use crate::servers::{Facts, listed};
 use raftlog_model::TimeForm;
 
 pub use crate::api::release::{EVERY_PATCH, Refusal, Release, Releases, Trouble};
-pub use crate::compat::releases::*;
-pub use crate::formats::etcd_wal::etcd_restore;
 
 /// A log store that a server can open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,11 +74,15 @@ pub(super) const fn refuses_times(form: TimeForm, releases: Releases) -> Refusal
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::servers::Product;
+    use crate::servers::Owner;
+
+    fn server(id: &str) -> Owner {
+        Owner::with_id(id).expect("a server")
+    }
 
     #[test]
     fn release_ranges_are_compared_and_displayed() {
-        let vault = Product::Vault.server();
+        let vault = server("vault");
         let old = vault.refusal(Trouble::Times(TimeForm::Old)).expect("a refusal");
         assert!(old.releases.has(Release(1, 15, 6)) && !old.releases.has(Release(1, 16, 0)));
         assert_eq!(vault.in_words(old.releases), "Vault before 1.16");
@@ -92,32 +94,32 @@ mod tests {
             readers_of_times(TimeForm::New),
             "read by Nomad, Vault, OpenBao; not by Dkron, Consul through 1.22"
         );
-        let etcd = Product::Etcd.server().refusal(Trouble::RecordPastEnd).expect("a refusal");
+        let etcd = server("etcd").refusal(Trouble::RecordPastEnd).expect("a refusal");
         assert_eq!(etcd.releases.to_string(), "3.5.5 to 3.5.6");
         assert!(etcd.releases.has(Release(3, 5, 6)) && !etcd.releases.has(Release(3, 5, 7)));
     }
 
     #[test]
     fn servers_support_the_documented_formats_and_time_forms() {
-        let opens = |product: Product, format| product.server().store(format).is_some();
-        assert!(opens(Product::Vault, Format::RaftWal));
-        assert!(!opens(Product::OpenBao, Format::RaftWal), "it never had a raft-wal");
-        assert!(!opens(Product::Consul, Format::RaftFastlog));
-        assert!(Product::OpenBao.server().missing_backend(Format::RaftWal).is_some());
-        assert!(Product::Vault.server().missing_backend(Format::RaftWal).is_none());
-        assert_eq!(Product::Nomad.reads_times(TimeForm::Old), Some(true));
-        assert_eq!(Product::Consul.reads_times(TimeForm::New), Some(false));
-        assert_eq!(Product::Hashicorp.reads_times(TimeForm::New), None);
+        let opens = |product: Owner, format| product.store(format).is_some();
+        assert!(opens(server("vault"), Format::RaftWal));
+        assert!(!opens(server("openbao"), Format::RaftWal), "it never had a raft-wal");
+        assert!(!opens(server("consul"), Format::RaftFastlog));
+        assert!(server("openbao").missing_backend(Format::RaftWal).is_some());
+        assert!(server("vault").missing_backend(Format::RaftWal).is_none());
+        assert_eq!(server("nomad").reads_times(TimeForm::Old), Some(true));
+        assert_eq!(server("consul").reads_times(TimeForm::New), Some(false));
+        assert_eq!(server("hashicorp").reads_times(TimeForm::New), None);
     }
 
     #[test]
     fn a_request_type_maps_to_the_release_that_introduced_it() {
         let nomad =
-            |number| Product::Nomad.first_release_knowing(number).map(|first| first.to_string());
+            |number| server("nomad").first_release_knowing(number).map(|first| first.to_string());
         assert_eq!(nomad(4), None, "type 4 registers a job, which every release knows");
         assert_eq!(nomad(50).as_deref(), Some("1.4"));
         assert_eq!(nomad(62).as_deref(), Some("1.9"));
-        assert_eq!(Product::Etcd.first_release_knowing(1300), Some(Release(3, 5, 0)));
-        assert_eq!(Product::Dkron.first_release_knowing(0), None);
+        assert_eq!(server("etcd").first_release_knowing(1300), Some(Release(3, 5, 0)));
+        assert_eq!(server("dkron").first_release_knowing(0), None);
     }
 }

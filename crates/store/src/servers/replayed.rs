@@ -9,7 +9,7 @@ use crate::servers::shapes::Flaw;
 use crate::servers::{Commands, Facts, Log};
 use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{
-    Entry, EntryKind, FaultKind, Finding, GroupId, IndexRange, LogIndex, Rule, Severity,
+    Code, Entry, EntryKind, FaultKind, Finding, GroupId, IndexRange, LogIndex, Severity,
 };
 
 /// It is told the bytes of payload so far, and can stop the search.
@@ -142,7 +142,7 @@ fn error(located: &Located, facts: FaultKind) -> Finding {
 }
 
 fn about(Located { entry, place, .. }: &Located, facts: FaultKind) -> Finding {
-    let mut finding = Finding::new(Rule::UNDECODABLE, facts);
+    let mut finding = Finding::new(Code::UNDECODABLE, facts);
     finding.place.clone_from(place);
     finding.in_group(&GroupId::Unnamed).at_index(entry.index).at_term(entry.term)
 }

@@ -11,7 +11,7 @@ use crate::servers::owner::evidence::{
 use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile};
 use crate::servers::{Facts, Owner, Questions, Recovers, snapshots};
-use raftlog_model::{Remedy, Rule};
+use raftlog_model::{Code, Remedy};
 use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
@@ -72,7 +72,7 @@ impl Questions for Rqlite {
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
         node.outlook(|case| match (case.finding.code, case.finding.remedy()) {
-            (Rule::BROKEN_SNAPSHOT, Some(Remedy::Rejoin(_))) => Effect::Fails,
+            (Code::BROKEN_SNAPSHOT, Some(Remedy::Rejoin(_))) => Effect::Fails,
             (_, Some(Remedy::Procedure(it))) if it.name == snapshots::rqlite::COPY_DATABASE => {
                 Effect::Fails
             }

@@ -11,7 +11,7 @@ use crate::servers::releases::LogStore;
 use crate::servers::unknown::TWO_FILES;
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised};
 use raftlog_model::remedy::{Precaution, Remedy};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
@@ -68,7 +68,7 @@ fn missing_file(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) -> Op
     let is_missing =
         |file: &Path| log.is_some() && node.store != node.path && fs.metadata(file).is_err();
     let finding = if is_missing(&entries) {
-        Finding::note(Rule::DAMAGED_DATABASE, "the log is missing")
+        Finding::note(Code::DAMAGED_DATABASE, "the log is missing")
             .with_precaution(Precaution::StayStopped {
                 server: "the server",
                 harm: "it would create an empty log",
@@ -78,7 +78,7 @@ fn missing_file(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) -> Op
     } else if is_missing(&stable) {
         let message = "the file with term and vote is missing, so the server could vote twice";
         let remedy = Remedy::StartAfterLeader { has_other_voters: false };
-        Finding::note(Rule::MISSING_TERM, message).at(place_of(&stable)).with_remedy(remedy)
+        Finding::note(Code::MISSING_TERM, message).at(place_of(&stable)).with_remedy(remedy)
     } else {
         return None;
     };

@@ -9,7 +9,7 @@ use crate::formats::{etcd_wal, raft_wal};
 use crate::servers::Recognised;
 use crate::servers::facts::Look;
 use crate::servers::snapshots::{self, is_hashicorp_format, vault};
-use raftlog_model::{LogIndex, Order, Severity};
+use raftlog_model::{LogIndex, Severity};
 use raftlog_vfs::{FileKind, Fs};
 
 /// The default of `TrailingLogs` in hashicorp/raft.
@@ -94,7 +94,7 @@ impl Segments {
         let named =
             files.iter().filter_map(|it| Some((first_index(it.path.file_name()?.to_str()?)?, it)));
         let mut all: Vec<(u64, &StoreFile)> = named.collect();
-        all.order_by_key(|(first, file)| (*first, &file.path));
+        all.sort_by_key(|(first, file)| (*first, &file.path));
         let holding = |index: u64| all.iter().rposition(|(first, _)| *first <= index).unwrap_or(0);
         let (newest, covered) = (all.len().checked_sub(1)?, holding(needed));
         let by_count = all.len().saturating_sub(retention.segments);
@@ -155,7 +155,7 @@ pub fn unfinished_snapshots(fs: &dyn Fs, node: &Recognised) -> Vec<PathBuf> {
         }
         None => Vec::new(),
     };
-    found.order();
+    found.sort();
     found
 }
 

@@ -11,7 +11,7 @@ use crate::servers::questions::{Checkup, Claim, Effect, Need, Observation, Outlo
 use crate::servers::releases::{LogStore, Release, Releases};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Site};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
@@ -89,7 +89,7 @@ impl Questions for Tikv {
             Observation::Directory(site) => own_directory(site),
             Observation::HalfCopy(fs, other) => half_copy(fs, other).map(Claim::by),
             Observation::MissingLog(log) if log.ends_with(DIRECTORY) => {
-                let finding = Finding::from(missing_log(log))
+                let finding = missing_log(log)
                     .with_precaution(Precaution::Mount(". If the log is on a separate disk"))
                     .with_precaution(Precaution::LookAt("raft-engine.dir in last_tikv.toml"));
                 Some(Claim {
@@ -106,7 +106,7 @@ impl Questions for Tikv {
         node.outlook(|case| {
             // This is the outcome of the checks with which TiKV opens a region.
             let stops_at_region =
-                case.code() == (Rule::STATE_MISMATCH, true) && case.finding.group.is_some();
+                case.code() == (Code::STATE_MISMATCH, true) && case.finding.group.is_some();
             match stops_at_region || case.file_name() == PANIC_MARK {
                 true => Effect::Refuses,
                 false => Effect::Unknown,
@@ -134,7 +134,7 @@ pub(crate) fn new_replica() -> Remedy {
         "The next step permanently discards this store's copy of the region",
         "Once the new replica exists, remove this replica with `tikv-ctl tombstone`",
     ];
-    Procedure::sentences("new-replica", Loss::OwnCopy, text).released_as(Remedy::NewReplica)
+    Procedure::sentences("new-replica", Loss::OwnCopy, text).into()
 }
 
 pub(crate) fn remove_store() -> Remedy {
@@ -143,7 +143,7 @@ pub(crate) fn remove_store() -> Remedy {
         "Only if the log is permanently lost, remove this store from the cluster, one store at a \
          time: PD then creates new replicas",
     ];
-    Procedure::sentences("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
+    Procedure::sentences("remove-store", Loss::OwnCopy, text).into()
 }
 
 fn evidence(fs: &dyn Fs, root: &Path) -> Evidence {
@@ -178,7 +178,7 @@ fn panic_mark(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option
         );
         let text = ["Do not remove the file", "Replace this store, or ask the TiKV maintainers"];
         let remedy = Remedy::from(Procedure::sentences("remove-store", Loss::OwnCopy, text));
-        let finding = Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Error);
+        let finding = Finding::note(Code::REFUSED_DATA, found).as_severity(Severity::Error);
         finding.at(place_of(&mark)).with_remedy(remedy)
     })
 }
@@ -189,7 +189,7 @@ fn missing_data(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Opti
     (is_in_place && has(CONFIGURATION) && !DATA.into_iter().any(has)).then(|| {
         let message = "the database (db) of this TiKV store is missing, and TiKV does not start \
             without it (\"Found raft data set when it should not exist\")";
-        Finding::expecting(Rule::STATE_MISMATCH, message, "TiKV's database", None)
+        Finding::expecting(Code::STATE_MISMATCH, message, "TiKV's database", None)
             .with_precaution(Precaution::Mount(". If it is on a separate disk"))
             .at(place_of(&parent_of(&node.store).join("db")))
     })

@@ -11,7 +11,7 @@ use crate::servers::owner::evidence::{Evidence, in_raft_folder};
 use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Releases};
 use crate::servers::{Facts, Owner, Questions, Recognised};
-use raftlog_model::Rule;
+use raftlog_model::Code;
 use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
@@ -126,7 +126,7 @@ impl Questions for OnHashicorpRaft {
     /// No program has its data with a log that does not open.
     fn start(&self, node: &Checkup<'_>) -> Outlook {
         node.outlook(|case| match case.code() {
-            (Rule::DAMAGED_DATABASE, true) if case.lacks_entries => Effect::Fails,
+            (Code::DAMAGED_DATABASE, true) if case.lacks_entries => Effect::Fails,
             _ => Effect::Unknown,
         })
     }

@@ -32,7 +32,7 @@ use crate::servers::{
 use crate::servers::{Saved, SavedForm, applied_damage};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Rejoin, Remedy};
-use raftlog_model::{FaultKind, Finding, Rule, TimeForm};
+use raftlog_model::{Code, FaultKind, Finding, TimeForm};
 use raftlog_vfs::Fs;
 
 pub(super) const SPACE: SpaceFacts = SpaceFacts {
@@ -193,10 +193,10 @@ impl Questions for Vault {
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
         applied_damage::outlook(node, |case| match (case.finding.code, case.finding.remedy()) {
-            (Rule::REMOVED_NODE, _) => Effect::Refuses,
-            (Rule::CHANGED_VALUE, _) => values::effect(case, node.description.format),
+            (Code::REMOVED_NODE, _) => Effect::Refuses,
+            (Code::CHANGED_VALUE, _) => values::effect(case, node.description.format),
             // An only voter acknowledges no write before `vault.db` has it. A follower does.
-            (Rule::TORN_WRITE, _)
+            (Code::TORN_WRITE, _)
                 if case.is_only_voter
                     && case.has_snapshot
                     && case.is_replayed
@@ -204,9 +204,9 @@ impl Questions for Vault {
             {
                 Effect::Harmless
             }
-            (Rule::DAMAGE, _) if is_cut_before_first(node, case) => Effect::Fails,
+            (Code::DAMAGE, _) if is_cut_before_first(node, case) => Effect::Fails,
             // The lost segment began beyond `vault.db`, so that is an older copy.
-            (Rule::MISSING_FILES, Some(Remedy::Start(last)))
+            (Code::MISSING_FILES, Some(Remedy::Start(last)))
                 if case.finding.index > last.next() =>
             {
                 Effect::Loses
@@ -214,11 +214,11 @@ impl Questions for Vault {
             (_, Some(Remedy::Start(_))) => Effect::Harmless,
             _ if may_be_overlooked(case.finding) => Effect::Fails,
             _ if lacks_applied_key(case.finding) => Effect::Unknown,
-            (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, _) if case.file_name() == STATE => {
+            (Code::BROKEN_SNAPSHOT | Code::STATE_MISMATCH, _) if case.file_name() == STATE => {
                 Effect::Refuses
             }
             // Its files have no list of free pages, so it reads every page when it opens them.
-            (Rule::DAMAGED_DATABASE, _) if case.is_log_damaged && !case.is_log_gone() => {
+            (Code::DAMAGED_DATABASE, _) if case.is_log_damaged && !case.is_log_gone() => {
                 Effect::Fails
             }
             _ => on_hashicorp_raft(case),
@@ -276,7 +276,7 @@ fn removal(log: &Log) -> Option<Finding> {
     // Even if its log lists only one voter, that is another node.
     let remedy = Remedy::Rejoin(Rejoin::new(Some(false), &[]));
     is_removed
-        .then(|| Finding::note(Rule::REMOVED_NODE, found).in_group(&log.group).with_remedy(remedy))
+        .then(|| Finding::note(Code::REMOVED_NODE, found).in_group(&log.group).with_remedy(remedy))
 }
 
 /// The finding for a directory whose log has commands, but whose `vault.db` has applied none.
@@ -293,14 +293,14 @@ pub(super) fn lost_state(
     let path = dir.join(STATE);
     let finding = if has_value(fs, &path, flaws::KEYRING) {
         let name = "(latest_indexes)".to_owned();
-        Finding::new(Rule::STATE_MISMATCH, FaultKind::Missing { what: APPLIED_KEY, name })
+        Finding::new(Code::STATE_MISMATCH, FaultKind::Missing { what: APPLIED_KEY, name })
     } else {
         let what = if fs.metadata(&path).is_ok() { "is empty" } else { "is missing" };
         let message = format!(
             "{STATE} {what}, although the log has entries.\nIt contains the keys, so the server \
              cannot be unsealed (\"not initialized\") and never reads its log"
         );
-        Finding::expecting(Rule::STATE_MISMATCH, message, "the server's state", None)
+        Finding::expecting(Code::STATE_MISMATCH, message, "the server's state", None)
     };
     let finding = finding.with_precaution(Precaution::Refrain("initialize it")).at(place_of(&path));
     Some(finding.with_remedy(Remedy::Rejoin(Rejoin::new(None, &node.other_logs))))

@@ -43,11 +43,6 @@ impl OverlayFile {
         self.below.as_ref().map(|(_, path)| path.as_path())
     }
 
-    /// Size of the pages in memory.
-    pub(super) fn held_bytes(&self) -> u64 {
-        (self.read_state().pages.len() * PAGE_BYTES) as u64
-    }
-
     pub(super) fn metadata(&self) -> Metadata {
         self.read_state().metadata
     }

@@ -20,7 +20,7 @@ impl SimClock {
     }
 
     /// A clock that begins at `wall_start`, measured from the Unix epoch.
-    pub fn starting_at(wall_start: Duration) -> SimClock {
+    pub(crate) fn starting_at(wall_start: Duration) -> SimClock {
         SimClock { elapsed: Arc::default(), wall_start }
     }
 

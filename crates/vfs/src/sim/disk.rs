@@ -145,7 +145,7 @@ pub struct Disk {
 
 impl Disk {
     /// An empty disk.
-    pub fn new(profile: Profile) -> Disk {
+    pub(crate) fn new(profile: Profile) -> Disk {
         let root = DirNode::new(Arc::default(), 0o755);
         Disk {
             profile,

@@ -22,7 +22,7 @@ pub enum Refusal {
 
 impl Refusal {
     /// The corresponding I/O error.
-    pub fn error(self) -> io::Error {
+    pub(crate) fn error(self) -> io::Error {
         match self {
             Refusal::Eio => io::Error::from_raw_os_error(EIO),
             Refusal::Enospc => io::ErrorKind::StorageFull.into(),

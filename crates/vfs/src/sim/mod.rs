@@ -67,6 +67,3 @@ pub use image::{Choice, Decision, Image, ImageNo, ImageSampling, Images};
 pub use profile::{Profile, Torn};
 pub use random::{Dice, Seed};
 pub use trace::{Moment, Operation, TracedCall};
-
-#[doc(hidden)]
-pub use crate::compat::sim::*;

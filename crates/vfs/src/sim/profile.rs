@@ -44,11 +44,6 @@ impl Profile {
             Profile::Drop => "drop",
         }
     }
-
-    /// Looks up a profile by name.
-    pub fn from_name(name: &str) -> Option<Profile> {
-        Profile::ALL.into_iter().find(|profile| profile.as_str() == name)
-    }
 }
 
 impl fmt::Display for Profile {
@@ -78,18 +73,5 @@ impl Torn {
             Torn::Sectors => "sectors",
             Torn::Bytes => "bytes",
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_profile_is_found_by_its_name() {
-        for profile in Profile::ALL {
-            assert_eq!(Profile::from_name(&profile.to_string()), Some(profile));
-        }
-        assert_eq!(Profile::from_name("ext3"), None);
     }
 }

@@ -10,7 +10,7 @@ use super::{
 use crate::compare::nodes::{
     ClusterStatus, Comparison, Concern, ConflictKind, GroupVerdict, NodeView, Standing, WhyNotKind,
 };
-use crate::model::{Fault, Finding, Findings, Order, Rule, Severity};
+use crate::model::{Code, Finding, Findings, Severity};
 use crate::ui::report::status::Status;
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, causes, words};
@@ -155,7 +155,7 @@ fn list(paths: &[&str]) -> String {
 /// The order of the arguments must not change the report.
 fn by_path(comparison: &Comparison) -> Vec<&NodeView> {
     let mut nodes = Vec::from_iter(&comparison.outcome.cluster.nodes);
-    nodes.order_by_key(|node| &node.path);
+    nodes.sort_by_key(|node| &node.path);
     nodes
 }
 
@@ -165,7 +165,7 @@ fn error_of<'c>(comparison: &'c Comparison, node: &NodeView) -> Option<&'c Findi
     let is_its = |it: &&Finding| {
         it.file().is_some_and(|file| file.starts_with(&node.path))
             && it.group.as_ref().is_none_or(|group| *group == node.group)
-            || obstacle.is_some_and(|fault| Fault::from(*it) == *fault)
+            || obstacle.is_some_and(|fault| it.repeats(fault))
     };
     let errors = comparison.outcome.findings.iter().filter(|it| it.is_error());
     errors.filter(is_its).min_by_key(|it| causes::is_consequence(it))
@@ -189,17 +189,17 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
         if comparison.is_running && note.advice.is_none() {
             return false;
         }
-        if note.code == Rule::RESUMING_LEADER {
+        if note.code == Code::RESUMING_LEADER {
             return true;
         }
-        note.code == Rule::UNCHECKED
+        note.code == Code::UNCHECKED
             && note.place.is_none()
             && (note.advice.is_some() || comparison.standing() == Standing::Sound)
     };
     let others = findings.by_place().into_iter().filter(|it| match it.severity {
         _ if is_in_node(it) || of_nodes.contains(it) => false,
-        Severity::Error => it.code != Rule::STATES_DIFFER || !is_explained,
-        Severity::Warning => findings.errors() == 0 || it.code == Rule::DOUBTFUL_MEMBERS,
+        Severity::Error => it.code != Code::STATES_DIFFER || !is_explained,
+        Severity::Warning => findings.errors() == 0 || it.code == Code::DOUBTFUL_MEMBERS,
         // These say what could not be compared.
         Severity::Info => is_relevant(it),
     });
@@ -209,9 +209,9 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
         let mut codes = BTreeSet::new();
         others.retain(|finding| finding.severity > Severity::Info || codes.insert(finding.code));
     }
-    others.order_by_key(|it| it.code != Rule::LOST_COMMIT);
+    others.sort_by_key(|it| it.code != Code::LOST_COMMIT);
     let (first, later) =
-        others.split_at(others.iter().take_while(|it| it.code == Rule::LOST_COMMIT).count());
+        others.split_at(others.iter().take_while(|it| it.code == Code::LOST_COMMIT).count());
     causes::distinct([first, &of_nodes, later].concat())
 }
 
@@ -281,7 +281,7 @@ fn group_notes(
     let cluster = &comparison.outcome.cluster;
     let mut nodes =
         Vec::from_iter(cluster.compared_in(&verdict.group).iter().filter(|node| node.takes_part()));
-    nodes.order_by(|a, b| a.path.cmp(&b.path));
+    nodes.sort_by(|a, b| a.path.cmp(&b.path));
     let group = (verdict, comparison.joint_groups.get(&verdict.group));
     let has_left_out = cluster.has_left_out();
     let mut text =
@@ -312,7 +312,7 @@ enum Relation {
     NoMember,
     CannotStart,
     LogDiffers(u64),
-    Damaged(Rule),
+    Damaged(Code),
     DataDiffers,
     LeftOut,
 }

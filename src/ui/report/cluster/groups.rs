@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::is_one_history;
 use crate::compare::nodes::{Comparison, GroupVerdict};
-use crate::model::{GroupId, Order, Severity};
+use crate::model::{GroupId, Severity};
 use crate::ui::report::words;
 
 /// A line names at most this many groups.
@@ -31,7 +31,7 @@ pub(super) fn split(comparison: &Comparison) -> (Vec<&GroupVerdict>, Vec<&GroupV
     let verdicts = comparison.outcome.cluster.groups.iter();
     let (mut troubled, healthy): (Vec<_>, Vec<_>) =
         verdicts.partition(|verdict| has_fault(verdict) || without_leader.contains(&verdict.group));
-    troubled.order_by_key(|verdict| !has_fault(verdict));
+    troubled.sort_by_key(|verdict| !has_fault(verdict));
     (troubled, healthy)
 }
 

@@ -8,7 +8,7 @@ use crate::ui::report::explain::catalogue::CONCEPTS;
 use crate::ui::report::explain::markdown::{self, code_line};
 use crate::ui::report::explain::pages::{Page, definition};
 
-/// A topic of `explain`. The released enum [`Topic`](super::Topic) cannot grow.
+/// A term that `explain` describes with parts of the manual.
 pub(super) struct Concept {
     /// Its name in the list of topics, in suggestions and in completions.
     pub name: &'static str,

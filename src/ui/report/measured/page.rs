@@ -7,7 +7,7 @@ use crate::ui::report::measured::machine;
 use crate::ui::report::measured::workloads::{self, engine_and_mode, subject};
 
 /// Renders the page. `command` is the command line that reproduces the result.
-pub fn html(result: &BenchResult, command: &str) -> String {
+pub(crate) fn html(result: &BenchResult, command: &str) -> String {
     let mut body = format!(
         "<h1>{}</h1>\n<p class=\"faint\">{}</p>\n",
         escaped(&headline(result)),

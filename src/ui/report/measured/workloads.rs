@@ -210,7 +210,7 @@ fn three_digits(value: f64) -> String {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::bench::FlushNote;
+    use crate::bench::row::FlushNote;
 
     /// `target` is the ratio that the engine must reach, and whether it does.
     pub fn row(engine: &'static str, value_bytes: u64, target: Option<(f64, bool)>) -> Row {

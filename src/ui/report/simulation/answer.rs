@@ -6,7 +6,7 @@ use std::path::Path;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Order, Severity};
+use crate::model::Severity;
 use crate::simulate::experiment::ExperimentResult;
 use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated, Simulation};
 use crate::store::Format;
@@ -200,17 +200,8 @@ impl Answer {
 
 fn by_guarantee(levels: &[Level]) -> Vec<&Level> {
     let mut levels = Vec::from_iter(levels);
-    levels.order_by_key(|level| (level.rank(), std::cmp::Reverse(level.durability)));
+    levels.sort_by_key(|level| (level.rank(), std::cmp::Reverse(level.durability)));
     levels
-}
-
-/// The short output as text: verdict, table and advice. With `each_mode`, every flush policy is
-/// shown, and not only the first.
-pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
-    let setting = Setting { each_mode, ..Setting::default() };
-    let answer = Answer::of(&outcome.clone().into(), &setting);
-    let is_verbose = false;
-    answer.text(&outcome.result, paint, is_verbose)
 }
 
 /// The first line: what the operator should do, and why.

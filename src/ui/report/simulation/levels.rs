@@ -7,10 +7,12 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::fastlog::policy::QUEUE_ENTRIES;
-use crate::model::{Durability, Order as _};
+use crate::model::Durability;
 use crate::simulate::experiment::ExperimentResult;
 use crate::simulate::oracle::{AckStage, MayLose, SYNC_INTERVAL, promise_of};
-use crate::simulate::{DiskShape, Flush, Flushing, LogSample, Mode, ModeResult, Order, Simulated};
+use crate::simulate::{
+    DiskShape, Flush, Flushing, LogSample, Mode, ModeResult, Simulated, Strategy,
+};
 use crate::store::Format;
 use crate::ui::report::simulation::{flush_words, is_raft_fastlog};
 use crate::ui::report::words;
@@ -85,7 +87,7 @@ impl Measured {
 pub(super) fn mode_of(result: &ModeResult) -> Option<Mode> {
     Some(Mode {
         durability: Durability::from_i8(result.durability)?,
-        order: Order::ALL.into_iter().find(|order| order.as_str() == result.strategy)?,
+        order: Strategy::ALL.into_iter().find(|order| order.as_str() == result.strategy)?,
         flushing: flush_words(result).parse().ok()?,
     })
 }
@@ -301,7 +303,7 @@ pub(super) fn levels(result: &Simulated, setting: &Setting) -> Vec<Level> {
     for (mode, entries_per_s) in &setting.untested_modes {
         modes.extend(batch_row(&modes, mode, *entries_per_s));
     }
-    modes.order_by_key(|mode| (mode.flush.threshold, mode.flush.interval_ms, mode.strategy));
+    modes.sort_by_key(|mode| (mode.flush.threshold, mode.flush.interval_ms, mode.strategy));
     modes.iter().map(|mode| Level::of(mode, result, setting)).collect()
 }
 

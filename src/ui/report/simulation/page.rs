@@ -7,21 +7,14 @@ use crate::ui::report::simulation::experiment::Report;
 use crate::ui::report::simulation::levels::level_words;
 use crate::ui::report::simulation::timeline::timelines;
 use crate::ui::report::simulation::{
-    Answer, Setting, callers_text, charts, cluster_workload, fault_table, flush_words, job_table,
+    Answer, callers_text, charts, cluster_workload, fault_table, flush_words, job_table,
     levels_text, modes_by_guarantee, observed_cells, promise_cell,
 };
 use crate::ui::report::table::Grid;
 use crate::ui::report::words;
 
-/// Renders the page. `command` is the command line that reproduces it. With `each_mode`, the first
-/// table is shown for every flush policy, and not only for the first.
-pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
-    let setting = Setting { each_mode, ..Setting::default() };
-    page_with(outcome, &Answer::of(&outcome.clone().into(), &setting), command)
-}
-
-/// As [`page`], for an answer that knows the log and the disk.
-pub(crate) fn page_with(outcome: &Outcome, answer: &Answer, command: &str) -> String {
+/// Renders the page. `command` is the command line that reproduces it.
+pub(crate) fn page(outcome: &Outcome, answer: &Answer, command: &str) -> String {
     let result = &outcome.result;
     let mut body = opening(answer);
     let mut section = |title: &str, content: String| {

@@ -13,7 +13,7 @@ use crate::change::{Node, OriginalFiles, replace_with_placeholder};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
-use crate::model::{Finding, Findings, IoError, Rule, Severity};
+use crate::model::{Code, Finding, Findings, IoError, Severity};
 use crate::store::fastlog::ANCHOR_FILE;
 use crate::store::node_files::{Role, is_reserved, is_text_log};
 use crate::store::target::{Ownership, wal_placeholder};
@@ -136,7 +136,7 @@ impl Walk<'_> {
             }
             let found =
                 "this is now a symbolic link, so the backup's file or directory is not restored";
-            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
+            self.actions.findings.push(Finding::note(Code::STRAY_FILES, found).at(place_of(at)));
             return Ok(());
         }
         let kind =
@@ -144,7 +144,7 @@ impl Walk<'_> {
         let old = fs.metadata(at).ok();
         if is_link && old.is_none() {
             let found = "this symbolic link leads to nothing, so the backup's files take its place";
-            let note = Finding::note(Rule::STRAY_FILES, found).at(place_of(at));
+            let note = Finding::note(Code::STRAY_FILES, found).at(place_of(at));
             self.actions.findings.push(note.as_severity(Severity::Info));
         } else if is_link && kind == FileKind::File {
             self.linked_files.extend(fs.canonicalize(at));
@@ -194,7 +194,7 @@ impl Walk<'_> {
         if !is_state && self.place.own_files.is_complete && self.may_be_foreign(at, follows_link) {
             let found = "this path differs from the backup, but is not restored: it lies outside the \
                 node, behind a symbolic link, and may belong to another program";
-            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(place_of(at)));
+            self.actions.findings.push(Finding::note(Code::STRAY_FILES, found).at(place_of(at)));
             return;
         }
         self.actions.replaces_state |= is_state && is_taken;
@@ -232,7 +232,7 @@ impl Walk<'_> {
             Action::Install { at, .. } if is_target(at) => {
                 let found = "a symbolic link of the server leads to this file, so it gets the contents \
                     that the backup has under the name of that link";
-                let note = Finding::note(Rule::STRAY_FILES, found).at(place_of(at));
+                let note = Finding::note(Code::STRAY_FILES, found).at(place_of(at));
                 findings.push(note.as_severity(Severity::Info));
                 false
             }

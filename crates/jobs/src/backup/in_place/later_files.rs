@@ -11,7 +11,7 @@ use crate::backup::state::is_trimmed;
 use crate::backup::{Exclusion, is_application_data};
 use crate::change::Node;
 use crate::model::change::{Action, Losses};
-use crate::model::{Finding, Rule};
+use crate::model::{Code, Finding};
 use crate::node::logs::ReadLog;
 use crate::store::journal::resolved;
 use crate::store::node_files::may_be_written_since;
@@ -110,5 +110,5 @@ impl Replacement {
 fn warning(file: &Path) -> Finding {
     let found = "the backup lacks this file, which stays in the node; if it has state of the \
         application, it may not fit the restored files";
-    Finding::note(Rule::STRAY_FILES, found).at(place_of(file))
+    Finding::note(Code::STRAY_FILES, found).at(place_of(file))
 }

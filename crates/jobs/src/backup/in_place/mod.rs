@@ -10,7 +10,7 @@ mod place;
 mod target;
 mod unread;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::backup::manifest::NAMES_MAX;
@@ -19,6 +19,7 @@ use crate::change::{
     Change, Lineage, Log, Node, OriginalFiles, RecordedAttributes, RecordedModes, RestoredNode,
 };
 use crate::event::Observer;
+use crate::fastlog::paths::absolute;
 use crate::migrate::layout_file::confirmed_in;
 use crate::model::change::Losses;
 use crate::model::{Findings, IoError};
@@ -239,9 +240,10 @@ fn refuse_state_of_original(fs: &dyn Fs, own: &NodeLogs, place: &Place) -> Resul
             return Err(StoreError::Refused {
                 path: state,
                 what: format!("a link leads to the state machine of {}", original.display()),
-                way_out: "for a trial, copy the node with cp -aL. If it has moved here for good, \
+                next_step:
+                    "for a trial, copy the node with cp -aL. If it has moved here for good, \
                     rename the old directory"
-                    .to_owned(),
+                        .to_owned(),
             });
         }
     }
@@ -261,14 +263,5 @@ fn refuse_other_server(own: &NodeLogs, server: Option<Owner>) -> Result<(), Erro
             old.name, own.name
         ))),
         _ => Ok(()),
-    }
-}
-
-/// `path` from the root, with its links as they are.
-fn absolute(fs: &dyn Fs, path: &Path) -> PathBuf {
-    let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-    match path.iter().any(|name| name == "..") {
-        true => crate::store::journal::resolved(fs, path),
-        false => std::path::absolute(path).unwrap_or(path.to_owned()).components().collect(),
     }
 }

@@ -14,10 +14,10 @@ use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
 use crate::backup::selection::Selected;
 use crate::backup::state::linked_state;
 use crate::event::{Event, Observer, Phase};
-use crate::model::{Code, Fault, FaultKind, Findings, Place, Severity};
+use crate::model::{Code, FaultKind, Finding, Findings, Place, Severity};
 use crate::store::node_files::is_reserved;
 use crate::store::open::live::{check_room, copy_stored};
-use crate::store::servers::with_known_state;
+use crate::store::servers::owner_of_directory;
 use crate::vfs::view::{Shown, View};
 use crate::vfs::{Clock, FileKind, Fs, Metadata, OpenMode, VfsFile};
 
@@ -87,7 +87,7 @@ impl<'c> Copier<'c> {
         {
             scratch = Some(Scratch { dir, file: file.into() });
         }
-        let tasks = with_known_state(fs, root).map(|server| server.task_folders());
+        let tasks = owner_of_directory(fs, root).map(|server| server.files.task_folders);
         Copier {
             fs,
             root,
@@ -166,8 +166,8 @@ impl<'c> Copier<'c> {
         let severity = if is_of_task { Severity::Info } else { Severity::Warning };
         let found = format!("this path holds no Raft state, and was not backed up: {error}");
         let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
-        self.findings.add(
-            Fault::new(Code::STRAY_FILES, FaultKind::Note { found })
+        self.findings.push(
+            Finding::new(Code::STRAY_FILES, FaultKind::Note { found })
                 .at(place)
                 .as_severity(severity),
         );

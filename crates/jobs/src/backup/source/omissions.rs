@@ -7,7 +7,7 @@ use crate::backup::file_list::FileList;
 use crate::backup::manifest::Verdict;
 use crate::backup::missing_state::{left_out_fault, left_out_of_application};
 use crate::backup::{Error, io_error};
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::{Code, Finding, Findings, Severity};
 use crate::store::{OpenStore, Recognised, StoreError, place_of};
 use crate::vfs::{FileKind, Fs};
 
@@ -49,7 +49,7 @@ fn folders_left_out(list: &FileList) -> impl Iterator<Item = Finding> {
 }
 
 fn note(found: &str, path: &Path) -> Finding {
-    Finding::note(Rule::STRAY_FILES, found).at(place_of(path)).as_severity(Severity::Info)
+    Finding::note(Code::STRAY_FILES, found).at(place_of(path)).as_severity(Severity::Info)
 }
 
 /// The error for Raft state that one of the `stores` needs, but that the archive of `root` will lack.
@@ -93,9 +93,10 @@ pub(super) fn refuse_omitted_store_files(
                 what: "this file belongs to the store, but is reached through a symbolic link, \
                        which backup does not follow"
                     .to_owned(),
-                way_out: "copy the source with cp -aL, which replaces each link with its target, \
+                next_step:
+                    "copy the source with cp -aL, which replaces each link with its target, \
                           and back up the copy"
-                    .to_owned(),
+                        .to_owned(),
             }));
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::backup::Error;
 use crate::backup::manifest::Verdict;
 use crate::model::remedy::Wording;
-use crate::model::{Finding, Remedy, Rule};
+use crate::model::{Code, Finding, Remedy};
 use crate::node::other_logs::{rivals, warn_only_of};
 use crate::store::open::{Opener, lock_shared, recognise};
 use crate::store::{
@@ -27,7 +27,7 @@ pub(in crate::backup) fn describe(
     let found = match recognise(fs, path, options) {
         // Some of the node's files are in the folder of changes, which is not packed.
         Err(error)
-            if error.finding().is_some_and(|finding| finding.code == Rule::UNFINISHED_CHANGE) =>
+            if error.finding().is_some_and(|finding| finding.code == Code::UNFINISHED_CHANGE) =>
         {
             return Err(error);
         }
@@ -45,7 +45,7 @@ pub(in crate::backup) fn describe(
         _ => Err(OpenError::from(StoreError::Refused {
             path: path.to_owned(),
             what: "this is already a backup".to_owned(),
-            way_out: "copy the file, or verify it".to_owned(),
+            next_step: "copy the file, or verify it".to_owned(),
         })),
     }
 }
@@ -189,7 +189,7 @@ fn verdict_without_opening(error: OpenError, wording: Wording) -> Result<Verdict
             return Ok(Verdict::not_judged(&error.to_string()));
         }
         (_, Some(StoreError::NotFound { reason, .. })) => {
-            Finding::note(Rule::DAMAGED_DATABASE, reason)
+            Finding::note(Code::DAMAGED_DATABASE, reason)
         }
         (_, Some(StoreError::Unsupported { .. } | StoreError::Ambiguous { .. })) => {
             return Ok(Verdict::not_judged(&error.to_string()));

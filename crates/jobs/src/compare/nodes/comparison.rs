@@ -15,11 +15,11 @@ use crate::compare::nodes::{
 use crate::compare::recover::{self, Refusal};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
-use crate::model::{Fault, Finding, GroupId, Order, Rule, Severity};
+use crate::model::{Code, Finding, GroupId, Severity};
 use crate::vfs::Fs;
 
 /// For the path of a node and a group, the error that keeps its server from starting.
-pub type Obstacles = BTreeMap<(String, GroupId), Fault>;
+pub type Obstacles = BTreeMap<(String, GroupId), Finding>;
 
 /// The compared nodes of a cluster.
 #[non_exhaustive]
@@ -130,7 +130,7 @@ impl Comparison {
         let position = |path: &str| nodes.iter().position(|(given, _)| *given == path);
         // Names break every tie, so the order of the nodes decides nothing.
         let mut nodes = nodes.to_vec();
-        nodes.order_by_key(|(path, _)| *path);
+        nodes.sort_by_key(|(path, _)| *path);
         let origins: Vec<_> =
             nodes.iter().map(|(_, node)| node.and_then(Compared::origin).ok()).collect();
         let mut shortened = Vec::new();
@@ -152,7 +152,7 @@ impl Comparison {
         });
         let mut comparison = compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)?;
         comparison.is_running = nodes.iter().all(|(_, node)| matches!(node, Ok(Compared::Live(_))));
-        comparison.outcome.cluster.nodes.order_by_cached_key(|row| {
+        comparison.outcome.cluster.nodes.sort_by_cached_key(|row| {
             let is_left_out = row.left_out.is_some();
             (is_left_out, (!is_left_out).then(|| row.group.clone()), position(&row.path))
         });
@@ -160,15 +160,14 @@ impl Comparison {
     }
 
     /// The error about committed entries that a majority lacks.
-    #[doc(hidden)]
-    pub fn lost_commit(&self) -> Option<&Finding> {
-        self.outcome.findings.iter().find(|finding| finding.code == Rule::LOST_COMMIT)
+    pub(crate) fn lost_commit(&self) -> Option<&Finding> {
+        self.outcome.findings.iter().find(|finding| finding.code == Code::LOST_COMMIT)
     }
 
     /// The error about an old leader that must not start with the other nodes.
     pub(super) fn resuming_leader(&self) -> Option<&Finding> {
         let mut errors = self.outcome.findings.iter().filter(|finding| finding.is_error());
-        errors.find(|finding| finding.code == Rule::RESUMING_LEADER)
+        errors.find(|finding| finding.code == Code::RESUMING_LEADER)
     }
 
     /// The conflict that the operator must resolve. Uncommitted entries from an old leader are
@@ -206,8 +205,7 @@ impl Comparison {
             return Err(Refusal::Doubtful { path: path.clone(), why });
         }
         let cluster = &self.outcome.cluster;
-        match (recover::choice_with_joint_groups(cluster, &self.joint_groups), &self.without_voter)
-        {
+        match (recover::choose_survivor(cluster, &self.joint_groups), &self.without_voter) {
             (Err(Refusal::CanLead(paths)), _) if self.has_outdated_voters => {
                 let why = "its log contains a membership change that raftlog cannot interpret, so \
                     raftlog cannot determine whether the cluster needs a recovery. First try to \

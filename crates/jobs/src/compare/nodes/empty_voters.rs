@@ -266,8 +266,7 @@ impl ApplicationCluster {
 
 impl Comparison {
     /// Whether it is unknown which nodes of an application are voters.
-    #[doc(hidden)]
-    pub fn needs_ids(&self) -> bool {
+    pub(crate) fn needs_ids(&self) -> bool {
         self.application.iter().flat_map(|cluster| &cluster.groups).any(Cluster::needs_ids)
     }
 

@@ -10,7 +10,7 @@ use crate::compare::nodes::left_out::{are_in_different_clusters, member_id};
 use crate::compare::nodes::procedures::choose_side;
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::{Conflict, ConflictKind, ConflictSide};
-use crate::model::{Finding, GroupId, LogIndex, Rule, Term};
+use crate::model::{Code, Finding, GroupId, LogIndex, Term};
 use crate::node::{Log, NodeState, StateEnd};
 use crate::store::etcd_wal::SavedStore;
 use crate::store::open::terms_may_fall;
@@ -366,7 +366,7 @@ impl Fork {
     /// No node may start before the operator has chosen a side.
     pub fn objection(&self) -> Objection {
         let [one, other] = &self.sides;
-        let finding = Finding::note(Rule::CONFLICTING_ENTRIES, self.why.clone())
+        let finding = Finding::note(Code::CONFLICTING_ENTRIES, self.why.clone())
             .with_remedy(choose_side(one, other));
         Objection { keep_only: Some(Vec::new()), ..Objection::of(finding) }
     }

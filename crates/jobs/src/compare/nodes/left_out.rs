@@ -8,13 +8,12 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
-use crate::compare::Error;
 use crate::compare::nodes::subject::Entrant;
 use crate::compare::nodes::{LeftOut, LeftOutKind};
 use crate::model::{LogIndex, Server, Term};
 use crate::node::{Evidence, Identity, Log, Membership, NodeState};
+use crate::store::Format;
 use crate::store::servers::has_word_for_copy;
-use crate::store::{Format, MemberAndCluster};
 
 /// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
 /// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
@@ -321,45 +320,4 @@ fn other_cluster_reason(node: &NodeState, chosen: &NodeState, chosen_path: &str)
         members(node),
         members(chosen)
     )
-}
-
-/// Why two stores cannot be distinct nodes of one cluster. The first two fields of each variant are
-/// the stores' positions in the input.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IncompatiblePair {
-    /// Both are logs of the same member, whose id is the third field. A copy must not count towards
-    /// a majority.
-    OneMember(usize, usize, u64),
-    /// The stores belong to different clusters, whose ids are the third field.
-    OtherClusters(usize, usize, [u64; 2]),
-}
-
-/// Finds the first pair of stores that cannot be distinct nodes of one cluster. Returns `None` if
-/// it finds no such pair. That does not prove that the stores fit together, because most logs do
-/// not record which node they belong to.
-///
-/// # Errors
-/// When a store cannot be read.
-pub fn find_incompatible_pair(
-    nodes: &[super::Node<'_>],
-) -> Result<Option<IncompatiblePair>, Error> {
-    let mut known = Vec::new();
-    for (at, node) in nodes.iter().enumerate() {
-        for group in node.store.groups()? {
-            let Some(ids) = MemberAndCluster::of(&node.store.state(&group)?) else { continue };
-            let earlier = known.iter().find(|(_, of, other): &&(usize, _, MemberAndCluster)| {
-                *of == group && (*other == ids || other.cluster != ids.cluster)
-            });
-            if let Some((other, _, before)) = earlier {
-                return Ok(Some(match before.cluster == ids.cluster {
-                    true => IncompatiblePair::OneMember(*other, at, ids.member),
-                    false => {
-                        IncompatiblePair::OtherClusters(*other, at, [before.cluster, ids.cluster])
-                    }
-                }));
-            }
-            known.push((at, group, ids));
-        }
-    }
-    Ok(None)
 }

@@ -13,21 +13,21 @@ use crate::compare::nodes::procedures::{
 };
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
 use crate::model::remedy::Remedy;
-use crate::model::{Finding, IndexRange, LogIndex, Order, Rule, Severity, Term};
+use crate::model::{Code, Finding, IndexRange, LogIndex, Severity, Term};
 use crate::node::{Cluster, Log, tail};
 use crate::store::snapshots::is_hashicorp_format;
 
 /// The errors of the files beside a log. Any other error puts the log or its hard state in doubt, or
 /// shows files of another node.
-const BESIDE_LOG: [Rule; 8] = [
-    Rule::GAP_AFTER_SNAPSHOT,
-    Rule::BROKEN_SNAPSHOT,
-    Rule::STATE_MISMATCH,
-    Rule::DAMAGED_DATABASE,
-    Rule::REFUSED_DATA,
-    Rule::ALARM,
-    Rule::NO_ACCESS,
-    Rule::CHANGED_VALUE,
+const BESIDE_LOG: [Code; 8] = [
+    Code::GAP_AFTER_SNAPSHOT,
+    Code::BROKEN_SNAPSHOT,
+    Code::STATE_MISMATCH,
+    Code::DAMAGED_DATABASE,
+    Code::REFUSED_DATA,
+    Code::ALARM,
+    Code::NO_ACCESS,
+    Code::CHANGED_VALUE,
 ];
 
 /// What the files of one node show.
@@ -61,7 +61,7 @@ impl<'n> Holding<'n> {
         // hashicorp/raft leaves no trace in the log when it installs a snapshot.
         let needs_snapshots = is_hashicorp_format(node.source.traits().format);
         let shows_end = log.is_some_and(|log| log.snapshots_in_view || !needs_snapshots);
-        let codes: Vec<Rule> = node.content.obstacles(&view.group).map(|it| it.code).collect();
+        let codes: Vec<Code> = node.content.obstacles(&view.group).map(|it| it.code).collect();
         let needs_mending = !codes.is_empty()
             && codes.iter().all(|code| BESIDE_LOG.contains(code))
             && log.is_some_and(|log| !log.is_damaged);
@@ -75,7 +75,7 @@ impl<'n> Holding<'n> {
         let is_witness = (codes.is_empty() || needs_mending)
             && (has_voters_elsewhere || log.is_some_and(|log| log.membership.is_some()));
         // A state machine that does not fit the log may be that of another node, and proves nothing.
-        let witnessed = match codes.contains(&Rule::STATE_MISMATCH) {
+        let witnessed = match codes.contains(&Code::STATE_MISMATCH) {
             true => log.and_then(|log| log.state.hard.commit),
             false => proven,
         };
@@ -175,7 +175,7 @@ fn possible_loss(
              without {path}: they would elect a leader and lose these writes"
         );
         let remedy = order_of_starts(keeper, all, cluster).unwrap_or_else(|| recovery(keeper, all));
-        Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning).with_remedy(remedy)
+        Finding::note(Code::UNCHECKED, found).as_severity(Severity::Warning).with_remedy(remedy)
     } else if let Some(tail) = tail {
         let server = keeper.node.content.server;
         let saves_before_reply = server.is_some_and(|server| server.entries.saves_before_reply);
@@ -195,7 +195,7 @@ fn possible_loss(
             "{lacked}, {cause}: if one of {names} is an old copy, acknowledged writes are lost when \
              these nodes run without {path}"
         );
-        Finding::note(Rule::UNCHECKED, found)
+        Finding::note(Code::UNCHECKED, found)
             .as_severity(severity)
             .with_remedy(order_of_starts(keeper, all, cluster))
     } else {
@@ -221,7 +221,7 @@ fn note_on_live_copies(lacked: &str, behind: &str, keeper: &str) -> Finding {
         "{lacked}, as is normal for copies of running servers: if you restore them, do not let \
          {behind} run without {keeper}"
     );
-    Finding::note(Rule::UNCHECKED, found)
+    Finding::note(Code::UNCHECKED, found)
 }
 
 /// For each node that may have the last entry of `keeper`, whether it was a candidate in that entry's term.
@@ -292,14 +292,14 @@ fn proven_loss(
              gave learners or only some voters, but otherwise acknowledged writes are lost when {names} \
              run without {path}"
         );
-        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, cluster))
+        Finding::note(Code::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, cluster))
     } else if proven_end.is_some() {
         verdict.majority_through = verdict.majority_through.min(Some(end));
         let found = format!(
             "{path} has the committed {entries}, but the logs of a majority of the voters end earlier, so \
              {names} must not run without {path}: they would elect a leader and lose acknowledged writes"
         );
-        Finding::note(Rule::LOST_COMMIT, found).with_remedy(
+        Finding::note(Code::LOST_COMMIT, found).with_remedy(
             order_of_starts(keeper, all, cluster).unwrap_or_else(|| recovery(keeper, all)),
         )
     } else if readable_end.is_some() {
@@ -307,7 +307,7 @@ fn proven_loss(
             "{path} has committed {entries}, which most voters do not have or cannot read, so \
              {names} would lose them without {path}, even after a repair"
         );
-        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, cluster))
+        Finding::note(Code::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, cluster))
     } else {
         let lacked = format!("{path} has committed {entries}, which most voters do not have");
         note_on_live_copies(&lacked, &names, path)
@@ -327,7 +327,7 @@ fn order_of_starts(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster)
     let mut others: Vec<_> =
         all.iter().filter(|it| it.can_vote() && it.view.path != *path).collect();
     // A log as new as its own could win too, which loses nothing.
-    others.order_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
+    others.sort_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
     let is_enough = |others: &[&Holding<'_>]| {
         let is_started = |node: &Holding<'_>| {
             others.iter().chain([&keeper]).any(|other| other.view.path == node.view.path)

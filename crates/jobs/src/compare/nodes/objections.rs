@@ -3,7 +3,7 @@
 use crate::compare::nodes::merge::LogMerge;
 use crate::compare::nodes::procedures::{doubtful_skip, forgotten_skip};
 use crate::compare::nodes::{ComparedNode, ConflictKind, Outcome};
-use crate::model::{GroupId, Rule};
+use crate::model::{Code, GroupId};
 use crate::store::servers::questions::{Objection, Peer, Peers};
 
 pub(super) fn of(
@@ -39,7 +39,7 @@ fn of_server(nodes: &[ComparedNode<'_>], group: &GroupId, merge: &LogMerge<'_>) 
             notes: &content.broken,
             before_fall: lane.before_fall,
             state: content.state,
-            has_changed_value: content.damage.with_code(Rule::CHANGED_VALUE) > 0,
+            has_changed_value: content.damage.with_code(Code::CHANGED_VALUE) > 0,
             files: node.source.store().map(|source| (source.store, source.snapshots)),
         })
     });

@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::compare::nodes::procedures::MEND_FIRST;
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, START_IN_ORDER};
 use crate::model::remedy::Remedy;
-use crate::model::{Finding, GroupId, LogIndex, Rule, Severity, Term};
+use crate::model::{Code, Finding, GroupId, LogIndex, Severity, Term};
 use crate::node::resuming::OldLeader;
 use crate::node::{Cluster, Log};
 use crate::store::servers::questions::Objection;
@@ -64,7 +64,7 @@ impl<'n> Group<'n> {
             .as_ref()
             .is_some_and(|conflict| conflict.kind != ConflictKind::Diverged);
         // The operator must first choose among the nodes, and then compares again.
-        if has_two_histories || risk == Some(Rule::SEPARATE_QUORUMS) {
+        if has_two_histories || risk == Some(Code::SEPARATE_QUORUMS) {
             return None;
         }
         let id = verdict.group.clone();
@@ -85,7 +85,7 @@ impl<'n> Group<'n> {
             };
             suspect.is_leader.is_none() || !(0..nodes.len()).any(is_newer_copy)
         });
-        let has_old_copy = risk == Some(Rule::LOST_COMMIT)
+        let has_old_copy = risk == Some(Code::LOST_COMMIT)
             || suspects.iter().any(|suspect| suspect.is_shortened && suspect.is_leader.is_none())
             || (cluster.membership.is_none() && most_lack_commits(nodes, &suspects, &id));
         Some(Group { id, nodes: nodes.to_vec(), cluster, members, suspects, has_old_copy })
@@ -137,7 +137,7 @@ impl<'n> Group<'n> {
             }
         };
         let severity = if self.is_at_risk() { Severity::Error } else { Severity::Info };
-        Some(Finding::note(Rule::RESUMING_LEADER, found).as_severity(severity).in_group(&self.id))
+        Some(Finding::note(Code::RESUMING_LEADER, found).as_severity(severity).in_group(&self.id))
     }
 }
 
@@ -178,7 +178,7 @@ pub(super) fn object(
         order = first.finding.remedy().cloned();
     }
     for Objection { finding, .. } in objections.iter_mut() {
-        if finding.code == Rule::LOST_COMMIT || has_remedy(finding, START_IN_ORDER) {
+        if finding.code == Code::LOST_COMMIT || has_remedy(finding, START_IN_ORDER) {
             *finding = finding.clone().with_remedy(order.clone());
         }
     }

@@ -5,7 +5,7 @@
 
 use crate::compare::nodes::ComparedNode;
 use crate::compare::nodes::merge::Lane;
-use crate::model::{GroupId, Order};
+use crate::model::GroupId;
 use crate::node::{Cluster, Log, Membership};
 
 /// The positions of these nodes, ascending. `all` is the cluster of all `nodes`.
@@ -46,7 +46,7 @@ pub(super) fn of_group(
     let surplus = (chosen.len() - removed.len()).saturating_sub(members.servers.len());
     let mut nameless = chosen.clone();
     nameless.retain(|node| is_listed(*node).is_none());
-    nameless.order_by_cached_key(|node| {
+    nameless.sort_by_cached_key(|node| {
         let has_current_voters = log(*node).is_some_and(|log| has_voters_of(log, members));
         (has_current_voters, all.recency(*node))
     });

@@ -2,11 +2,11 @@
 
 use crate::compare::recover::{Refusal, chunk_refusal};
 use crate::model::remedy::{Loss, Procedure, ProcedureStep, Remedy, Word};
-use crate::model::{Finding, LogIndex, Rule, Severity};
+use crate::model::{Code, Finding, LogIndex, Severity};
 use crate::node::NodeState;
 
 /// The name of the procedure that lets the node with the longest log win the election.
-pub const START_IN_ORDER: &str = "start-in-order";
+pub(crate) const START_IN_ORDER: &str = "start-in-order";
 pub(super) const MEND_FIRST: &str = "mend-first";
 
 /// The error for a node that still has the command which the node `skipper` has replaced by a no-op.
@@ -23,7 +23,7 @@ pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) ->
     ];
     let skip =
         Procedure::new("skip-entry", Loss::Nothing).ending(format!(". {text}")).step(text, command);
-    Finding::note(Rule::CONFLICTING_ENTRIES, found)
+    Finding::note(Code::CONFLICTING_ENTRIES, found)
         .at_index(index)
         .with_remedy(Remedy::from(skip.local()))
 }
@@ -40,7 +40,7 @@ pub(super) fn doubtful_skip(index: LogIndex, skipper: &str, ahead: &str) -> Find
         node starts, or let these nodes rejoin the cluster";
     let remedy = Procedure::sentence("skip-entry", Loss::OwnCopy, text);
     let mut finding =
-        Finding::note(Rule::CONFLICTING_ENTRIES, found).with_detail(detail).at_index(index);
+        Finding::note(Code::CONFLICTING_ENTRIES, found).with_detail(detail).at_index(index);
     finding.severity = Severity::Warning;
     finding.with_remedy(Remedy::from(remedy))
 }

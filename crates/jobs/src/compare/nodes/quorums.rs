@@ -10,7 +10,7 @@ use crate::compare::nodes::procedures::{choose_side, start_without};
 use crate::compare::nodes::{
     ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNot, WhyNotKind,
 };
-use crate::model::{Finding, LogIndex, Rule, Term};
+use crate::model::{Code, Finding, LogIndex, Term};
 use crate::node::{Cluster, Log, Membership};
 use crate::store::snapshots::is_hashicorp_format;
 
@@ -159,5 +159,5 @@ pub(super) fn check(
     } else {
         start_without(&names, &others)
     };
-    Some(Finding::note(Rule::SEPARATE_QUORUMS, found).with_remedy(remedy).in_group(group))
+    Some(Finding::note(Code::SEPARATE_QUORUMS, found).with_remedy(remedy).in_group(group))
 }

@@ -9,7 +9,7 @@ use crate::compare::nodes::{
 };
 use crate::compare::recover::{Refusal, lone_copy, renamed_voter};
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Finding, Rule, Severity};
+use crate::model::{Code, Finding, Severity};
 use crate::node::Cluster;
 
 /// The verdict on a cluster.
@@ -67,12 +67,12 @@ impl Comparison {
             return Some(Concern::LostCommit);
         }
         let findings = &self.outcome.findings;
-        if findings.with_code(Rule::STATES_DIFFER) > 0 {
+        if findings.with_code(Code::STATES_DIFFER) > 0 {
             return Some(Concern::DifferentData);
         }
         let are_all_compared = !self.outcome.cluster.nodes.iter().any(|node| self.is_missed(node));
         let is_possible_loss = |finding: &Finding| {
-            finding.code == Rule::UNCHECKED
+            finding.code == Code::UNCHECKED
                 && finding.severity == Severity::Warning
                 && finding.advice.is_some()
         };
@@ -135,7 +135,7 @@ impl Comparison {
     }
 
     fn separate_quorums(&self) -> Option<&Finding> {
-        self.outcome.findings.iter().find(|it| it.code == Rule::SEPARATE_QUORUMS)
+        self.outcome.findings.iter().find(|it| it.code == Code::SEPARATE_QUORUMS)
     }
 
     pub(crate) fn refuse_separate_quorums(&self) -> Result<(), Refusal> {

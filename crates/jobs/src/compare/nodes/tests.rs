@@ -1,12 +1,17 @@
 //! Tests of node comparison, on small in-memory clusters. The nodes are named `n1`, `n2` and so on,
 //! in the order in which a test gives them.
 
+use std::path::Path;
+
+use super::subject::{Entrant, Origin};
 use super::*;
 use crate::event::Unobserved;
+use crate::model::remedy::facts_only;
 use crate::model::{
-    Code, EntryKind, Fault, FaultKind, HardState, LogState, SharedBytes, SnapshotNote,
+    Code, EntryKind, FaultKind, Finding, HardState, LogState, SharedBytes, SnapshotNote,
 };
 use crate::store::memory::MemoryStore;
+use crate::store::{Format, Input, Recognised};
 
 /// Builds a log from pairs of an index range and the term of its entries.
 fn log(ranges: &[(std::ops::RangeInclusive<u64>, u64)]) -> MemoryStore {
@@ -27,15 +32,28 @@ fn with_snapshot(mut store: MemoryStore, index: u64, term: u64) -> MemoryStore {
     store
 }
 
-fn node<'s>(path: &'s str, store: &'s MemoryStore) -> Node<'s> {
-    Node { path, store, snapshots: None }
+fn compare(nodes: &[(&str, &MemoryStore)], group: Option<&GroupId>) -> Result<Outcome, Error> {
+    let description = Recognised::of(Path::new(""), Format::FastLog);
+    let mut entrants = Vec::new();
+    for (path, store) in nodes {
+        let input = Input { store: *store, description: &description, snapshots: None };
+        entrants.push(Entrant {
+            path,
+            opened: Ok(Origin::Store(input)),
+            same_as: None,
+            is_clone: false,
+            is_live: false,
+            is_backup: false,
+            shortened_to: &[],
+        });
+    }
+    Ok(compare_nodes(&entrants, group, Some(facts_only), &mut Unobserved)?.outcome)
 }
 
 fn outcome(stores: &[&MemoryStore]) -> Outcome {
     let names = ["n1", "n2", "n3", "n4", "n5"];
-    let nodes: Vec<Node<'_>> =
-        stores.iter().zip(names).map(|(store, path)| node(path, store)).collect();
-    compare(&nodes, None, &mut Unobserved).expect("readable")
+    let nodes: Vec<_> = names.into_iter().zip(stores.iter().copied()).collect();
+    compare(&nodes, None).expect("readable")
 }
 
 fn cluster(stores: &[&MemoryStore]) -> Cluster {
@@ -250,7 +268,7 @@ fn damage_is_a_finding_and_ends_the_agreement() {
     let node = log(&[(1..=5, 1)]);
     let mut damaged = node.clone();
     // Any error-level code would do.
-    let fault = Fault::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
+    let fault = Finding::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
     damaged.group(&GroupId::Unnamed).1[2] = Err(Box::new(fault));
     let found = outcome(&[&node, &damaged, &node]);
     assert!(found.unreadable);
@@ -274,10 +292,9 @@ fn each_group_is_compared_separately() {
     assert_eq!(conflict(&found).expect("differs").0, 4);
     assert_eq!(found.conflict.expect("differs").group, named);
     let nodes = [("a", &a), ("b", &b)];
-    let nodes = nodes.map(|(path, store)| node(path, store));
-    let only = compare(&nodes, Some(&GroupId::Unnamed), &mut Unobserved).expect("readable");
+    let only = compare(&nodes, Some(&GroupId::Unnamed)).expect("readable");
     assert_eq!((only.cluster.groups.len(), only.cluster.conflict), (1, None));
-    let error = compare(&nodes, Some(&GroupId::named("x")), &mut Unobserved).expect_err("refused");
+    let error = compare(&nodes, Some(&GroupId::named("x"))).expect_err("refused");
     assert_eq!(error.to_string(), "none of the stores has a group \"x\"");
 }
 

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
 use crate::compare::nodes::{Cluster, ComparedNode, ConflictKind, START_IN_ORDER};
 use crate::model::remedy::{Loss, Procedure, Remedy};
-use crate::model::{Finding, Order, Rule};
+use crate::model::{Code, Finding};
 use crate::store::servers::questions::Objection;
 
 /// Adds such an order to the `objections` unless they have one, and says what each order assumes.
@@ -42,7 +42,7 @@ pub(super) fn object(
              possible only after a restore",
             application.names(&lagging).join(" and ")
         );
-        objections.push(Objection::of(Finding::note(Rule::UNCHECKED, found).with_remedy(order)));
+        objections.push(Objection::of(Finding::note(Code::UNCHECKED, found).with_remedy(order)));
     }
     for Objection { finding, .. } in objections {
         if let Some(Remedy::Procedure(order)) = finding.remedy()
@@ -94,7 +94,7 @@ fn most_recent_first(
     voters.retain(|node| {
         nodes.get(*node).is_some_and(can_start) && groups.iter().any(|group| group.is_voter(*node))
     });
-    voters.order_by_cached_key(|node| {
+    voters.sort_by_cached_key(|node| {
         let newest_logs = groups.iter().filter(|group| application.is_newest(group, *node)).count();
         Reverse((newest_logs, groups.first().and_then(|group| group.recency(*node))))
     });

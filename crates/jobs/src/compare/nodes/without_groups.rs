@@ -1,7 +1,7 @@
 //! A node whose replicas have all moved away has no group. It is healthy unless a group still counts on it.
 
 use crate::compare::nodes::{Comparison, NodeView};
-use crate::model::{GroupId, Order};
+use crate::model::GroupId;
 use crate::node::{Cluster, Log, NodeState};
 use crate::store::Format;
 
@@ -51,7 +51,7 @@ impl Comparison {
             may_lead: Some(false),
             ..NodeView::default()
         }));
-        cluster.nodes.order_by_cached_key(|node| {
+        cluster.nodes.sort_by_cached_key(|node| {
             (node.left_out.is_some(), node.left_out.is_none().then(|| node.group.clone()))
         });
         self.group_counts.insert(path.to_owned(), 0);

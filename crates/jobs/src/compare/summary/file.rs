@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::compare::summary::Summary;
 use crate::compare::summary::file::node::NodeNote;
 use crate::compare::summary::file::state::StateNote;
-use crate::model::{GroupId, LogId, LogIndex, Rule, Term};
+use crate::model::{Code, GroupId, LogId, LogIndex, Term};
 use crate::node::application::Application;
 use crate::store::LogOrigin;
 
@@ -123,10 +123,10 @@ impl Summary {
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
         let codes = self.read.iter().flat_map(|read| &read.node.against_start);
-        let unfinished = self.is_partly_changed.then_some(Rule::UNFINISHED_CHANGE);
-        file.against_start = codes.chain(&unfinished).map(Rule::to_string).collect();
+        let unfinished = self.is_partly_changed.then_some(Code::UNFINISHED_CHANGE);
+        file.against_start = codes.chain(&unfinished).map(Code::to_string).collect();
         let harmless = self.read.iter().flat_map(|read| &read.node.starts_despite);
-        file.starts_despite = harmless.map(Rule::to_string).collect();
+        file.starts_despite = harmless.map(Code::to_string).collect();
         if let Ok(read) = &self.read
             && read.traits.is_redb_or_fastlog()
             && let Some(groups) = &read.node.keys.resumable
@@ -162,10 +162,10 @@ impl Summary {
         let expected = std::mem::take(&mut file.checksum);
         let state = file.state.take().map(StateNote::read).transpose()?;
         let codes = std::mem::take(&mut file.against_start);
-        let codes = codes.iter().filter_map(|code| Rule::parse(code));
-        let is_partly_changed = codes.clone().any(|code| code == Rule::UNFINISHED_CHANGE);
+        let codes = codes.iter().filter_map(|code| Code::parse(code));
+        let is_partly_changed = codes.clone().any(|code| code == Code::UNFINISHED_CHANGE);
         let codes = codes.collect();
-        let harmless = file.starts_despite.drain(..).filter_map(|it| Rule::parse(&it)).collect();
+        let harmless = file.starts_despite.drain(..).filter_map(|it| Code::parse(&it)).collect();
         let resumable = file.resumable.take();
         let application = file.application.take();
         let origin = file.origin.take();

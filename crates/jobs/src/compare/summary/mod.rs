@@ -47,8 +47,6 @@ pub struct Summary {
 /// What was read of a node.
 #[derive(Clone, Debug)]
 pub(crate) struct Summarized {
-    /// What the released [`Summary::node`] lends out.
-    pub view: crate::compat::node::LentNode,
     pub node: NodeState,
     /// Only its paths and its format.
     pub description: Recognised,
@@ -183,7 +181,6 @@ impl Summary {
         let (mut entry_findings, has_unreadable) = (side.findings, side.unreadable);
         entry_findings.update(|finding| *finding = finding.clone().without_remedy());
         let read = Summarized {
-            view: Default::default(),
             node,
             description,
             traits,

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use crate::migrate::resolve::resolve_options;
 use crate::migrate::{Request, Source, rollback};
-use crate::model::{Finding, GroupId, IndexRange, LogIndex, LogState, Rule, Severity, Term};
+use crate::model::{Code, Finding, GroupId, IndexRange, LogIndex, LogState, Severity, Term};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{
-    Forecast, GroupLayout, Instructions, RollbackGap, RollbackRoute, WayBack,
+    Forecast, GroupLayout, Instructions, Rollback, RollbackGap, RollbackRoute,
 };
 use crate::store::redb::described::{Obstacle, RecordedLayout, obstacles};
 use crate::store::redb::other_tables::{LogView, StateFile, Whereabouts, whereabouts};
@@ -36,7 +36,7 @@ pub(super) fn before_conversion(
 /// The warning for a conversion on whose result the adapter will not start.
 pub(in crate::migrate) fn warning_about_start(gaps: &[RollbackGap]) -> Option<Finding> {
     let gap = gaps.iter().find(|gap| gap.route == RollbackRoute::ImportAndExport)?;
-    Some(Finding::note(Rule::UNDECODABLE, gap.to_string()).as_severity(Severity::Warning))
+    Some(Finding::note(Code::UNDECODABLE, gap.to_string()).as_severity(Severity::Warning))
 }
 
 /// Whether the conversion of the redb log `store` has the [`warning_about_start`].
@@ -66,7 +66,7 @@ fn gaps_of_fastlog(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
         Err(error) => return Some(vec![gap_of(error, RollbackRoute::Layout)?]),
     };
     instructions.file = state_file(fs, opened).map(Arc::new);
-    let own = WayBack::new(store, &SinkOptions::default());
+    let own = Rollback::new(store, &SinkOptions::default());
     let mut recorded = None;
     let mut trial = Trial {
         opened,
@@ -123,9 +123,9 @@ fn state_file(fs: &dyn Fs, opened: Input<'_>) -> Option<StateFile> {
 /// `None` for damage and I/O errors, which the check of the log reports.
 fn gap_of(error: StoreError, route: RollbackRoute) -> Option<RollbackGap> {
     match error {
-        StoreError::Refused { what, way_out, .. }
-        | StoreError::Unsupported { what, way_out, .. } => {
-            Some(RollbackGap::new(route, what, &way_out))
+        StoreError::Refused { what, next_step, .. }
+        | StoreError::Unsupported { what, next_step, .. } => {
+            Some(RollbackGap::new(route, what, &next_step))
         }
         _ => None,
     }
@@ -177,7 +177,7 @@ impl Trial<'_> {
         if self.is_split && self.instructions.file.is_none() {
             return Ok(None);
         }
-        let as_redb = WayBack::new(store, &options.sink).following(self.instructions.clone());
+        let as_redb = Rollback::new(store, &options.sink).following(self.instructions.clone());
         for group in as_redb.groups()? {
             let state = as_redb.state(&group)?;
             if let Some(gap) = obstacles(&state).into_iter().find_map(gap_of_obstacle) {

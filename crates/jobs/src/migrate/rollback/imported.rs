@@ -9,7 +9,7 @@ use crate::migrate::unconfirmed::{imported_store, other_encoding};
 use crate::migrate::{Request, Source, layout_file};
 use crate::model::{GroupId, LogState};
 use crate::store::codec::ValueCodec;
-use crate::store::embedded::{GroupLayout, WayBack, is_new_group};
+use crate::store::embedded::{GroupLayout, Rollback, is_new_group};
 use crate::store::open::app_files::has_moved_on;
 use crate::store::redb::RedbStore;
 use crate::store::redb::described::LogLayout;
@@ -21,7 +21,8 @@ pub(super) fn layout(fs: &dyn Fs, request: &Request, opened: Input<'_>) -> Optio
     let source = Source::of(opened);
     let groups = imported_groups(source.store)?;
     let given = SinkOptions { redb: request.redb.clone(), ..SinkOptions::default() };
-    if groups.is_empty() || WayBack::new(source.store, &given).refuse_unknown_tables(None).is_ok() {
+    if groups.is_empty() || Rollback::new(source.store, &given).refuse_unknown_tables(None).is_ok()
+    {
         return None;
     }
     let found = imported_store(fs, &opened.app_files(fs)?)?;

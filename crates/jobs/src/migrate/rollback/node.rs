@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::migrate::loss::ExplainedLoss;
-use crate::migrate::{Error, LossKind, OtherTables, Request};
+use crate::migrate::{Error, LossName, OtherTables, Request};
 use crate::store::embedded::StoreKind;
 use crate::store::open::app_files::{
     AppFiles, file_format, has_other_data, is_damaged_redb, is_same_place, kind_of_store,
@@ -102,10 +102,10 @@ impl<'r> NodeRollback<'r> {
                 own.display(),
                 given.display()
             );
-            return Some(ExplainedLoss::once(LossKind::STATE_MACHINE, reason));
+            return Some(ExplainedLoss::once(LossName::StateMachine, reason));
         }
         if let Some(reason) = self.outdated_group(given) {
-            return Some(ExplainedLoss::once(LossKind::STALE_STATE_MACHINE, reason));
+            return Some(ExplainedLoss::once(LossName::StaleStateMachine, reason));
         }
         // If the imported store was moved, the given file may be that store.
         let base = self.files.base.as_ref().filter(|base| self.fs.metadata(base).is_ok())?;
@@ -140,9 +140,9 @@ impl<'r> NodeRollback<'r> {
     pub fn loss_after(&self, error: &Error) -> Option<ExplainedLoss> {
         match error {
             Error::Store(
-                StoreError::Refused { what, way_out, .. }
-                | StoreError::Unsupported { what, way_out, .. },
-            ) => self.lost_imported_store(&format!("it cannot be merged: {what} ({way_out})")),
+                StoreError::Refused { what, next_step, .. }
+                | StoreError::Unsupported { what, next_step, .. },
+            ) => self.lost_imported_store(&format!("it cannot be merged: {what} ({next_step})")),
             Error::Store(StoreError::Fault(_)) | Error::Refused { .. } => {
                 self.lost_imported_store(&format!("it cannot be merged: {error}"))
             }
@@ -160,6 +160,6 @@ impl<'r> NodeRollback<'r> {
         };
         let reason =
             format!("the application's other tables and keys are in {store}, but {obstacle}");
-        Some(ExplainedLoss::once(LossKind::OTHER_TABLES, reason))
+        Some(ExplainedLoss::once(LossName::OtherTables, reason))
     }
 }

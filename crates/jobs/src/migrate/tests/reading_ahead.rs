@@ -44,13 +44,13 @@ fn all_damage_in_a_long_log_is_reported() {
     let test = test_migration(&EVERYTHING);
     let mut store = long_log();
     let fault =
-        Fault::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() }).at(place(3));
+        Finding::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() }).at(place(3));
     for at in [10_000, 20_000] {
         store.group(&GroupId::Unnamed).1[at] = Err(Box::new(fault.clone()));
     }
     match test.run(&store) {
         Err(Error::Findings { outcome }) => {
-            assert_eq!(outcome.findings.count(Code::UNDECODABLE), 2);
+            assert_eq!(outcome.findings.with_code(Code::UNDECODABLE), 2);
             assert_eq!(
                 outcome.migration.plan.groups[0].entries,
                 ENTRIES - 2,
@@ -140,7 +140,7 @@ fn the_first_difference_in_a_long_log_is_found_in_either_half() {
 fn an_unreadable_entry_is_never_left_out_even_if_its_fault_is_only_a_warning() {
     let test = test_migration(&MINIMAL_PROFILE);
     let mut store = sound_log();
-    let fault = Fault::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
+    let fault = Finding::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
     let warning = fault.as_severity(crate::model::Severity::Warning);
     store.group(&GroupId::Unnamed).1[2] = Err(Box::new(warning));
     let result = test.run(&store);

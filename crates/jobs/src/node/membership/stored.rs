@@ -1,7 +1,7 @@
 //! The members that an application's log stores beside its entries.
 
 use crate::decode::{self, IdNotation, JointStep};
-use crate::model::{Dialect, Entry, EntryKind, LogId, LogIndex, LogState, Order, Term};
+use crate::model::{Dialect, Entry, EntryKind, LogId, LogIndex, LogState, Term};
 use crate::node::Membership;
 use crate::node::membership::{Members, MembershipReader, voters};
 use crate::store::embedded::{EntryForm, PurgedMembership, StoredConfState};
@@ -89,7 +89,7 @@ impl MembershipReader<'_> {
             members = stored;
         }
         for servers in [&mut members.servers, &mut members.outgoing] {
-            servers.order_by_key(|server| server.id.parse::<u64>().ok());
+            servers.sort_by_key(|server| server.id.parse::<u64>().ok());
         }
         Some(members.into_membership(since))
     }

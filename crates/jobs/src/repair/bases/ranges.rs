@@ -1,6 +1,6 @@
 //! Sets of indexes.
 
-use crate::model::{IndexRange, LogIndex, Order};
+use crate::model::{IndexRange, LogIndex};
 
 /// Ascending ranges that neither overlap nor touch.
 #[derive(Clone, Debug, Default)]
@@ -20,7 +20,7 @@ pub(super) fn between(before: Option<LogIndex>, next: Option<LogIndex>) -> Optio
 impl FromIterator<IndexRange> for IndexSet {
     fn from_iter<I: IntoIterator<Item = IndexRange>>(ranges: I) -> IndexSet {
         let mut ranges = Vec::from_iter(ranges);
-        ranges.order_by_key(|range| range.first());
+        ranges.sort_by_key(|range| range.first());
         ranges.dedup_by(|next, kept| {
             let touches = next.first().previous() <= Some(kept.last());
             if touches && next.last() > kept.last() {

@@ -30,7 +30,7 @@ pub(super) struct Cell {
     pub leader: Leader,
     /// The first replica with equal entries.
     pub same_as: usize,
-    /// Examined only where the node lacks the entries, or the replicas differ.
+    /// Checked only where the node lacks the entries, or the replicas differ.
     pub soundness: Soundness,
 }
 

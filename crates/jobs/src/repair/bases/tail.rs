@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use crate::model::{Code, LogIndex, Order, Term};
+use crate::model::{Code, LogIndex, Term};
 use crate::repair::bases::proof::{self, Anchor, Piece};
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::table::{Leader, Table};
@@ -93,7 +93,7 @@ impl End {
             let kinship = table.kinship(OWN, *base);
             kinship.diverged <= if is_sole_voter { 0 } else { kinship.agreed }
         });
-        bases.order_by_key(|base| Reverse(table.end_of(*base)));
+        bases.sort_by_key(|base| Reverse(table.end_of(*base)));
         let anchors = bases.into_iter().filter_map(|base| self.anchor(table, base, is_sole_voter));
         let anchors = anchors.filter(|anchor| Some(anchor.index) >= own_last);
         let assumed = if is_sole_voter { self.ends_in_holes(table) } else { Vec::new() };

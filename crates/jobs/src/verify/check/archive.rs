@@ -43,7 +43,7 @@ impl Check<'_> {
             let node_fs = if is_unpacked {
                 inner_fs
             } else {
-                backup::unpacked_observed(fs, path, self.observer).map_err(Problem::Unpacking)?
+                backup::unpacked(fs, path, self.observer).map_err(Problem::Unpacking)?
             };
             *report = self.check_node_inside(&node_fs, &inner_path, report.archive.take());
             let is_plain_tar_file = !is_unpacked && !is_wrapped && path != Path::new("-");

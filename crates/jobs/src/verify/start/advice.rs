@@ -6,8 +6,8 @@
 
 use super::doubts::Doubt;
 use super::{Answer, Start};
+use crate::model::Findings;
 use crate::model::remedy::{Advice, Loss, Remedy};
-use crate::model::{Findings, Order};
 use crate::node::NodeState;
 use crate::store::Owner;
 use crate::store::servers::questions::Effect;
@@ -128,10 +128,7 @@ fn plan_for_mix_up(mut mix_up: Advice, doubts: &[Doubt]) -> Vec<Advice> {
 
 /// Whether `remedy` takes the last entry or the members from a file, which may be the foreign one.
 fn may_rely_on_foreign_file(remedy: &Remedy) -> bool {
-    matches!(
-        remedy.clone().released(),
-        Remedy::Start(_) | Remedy::StartOnSnapshot(..) | Remedy::WriteNodeId(..)
-    )
+    matches!(remedy, Remedy::Start(_) | Remedy::StartOnSnapshot(..) | Remedy::WriteNodeId(..))
 }
 
 /// The advice with the lowest value is preferred. A remedy that gives up single entries fixes nothing,
@@ -155,7 +152,7 @@ fn add_once(plan: &mut Vec<Advice>, advice: &Advice) {
 /// data or involves other nodes stays the first.
 fn move_chown_to_front(plan: &mut [Advice]) {
     if plan.first().is_some_and(|first| is_local_and_lossless(&first.remedy)) {
-        plan.order_by_key(|advice| !is_chown(advice));
+        plan.sort_by_key(|advice| !is_chown(advice));
     }
 }
 

@@ -4,7 +4,7 @@
 
 use super::machine::{Location, full_disk};
 use super::{Answer, Start};
-use crate::model::{Finding, Rule};
+use crate::model::{Code, Finding};
 use crate::node::NodeState;
 use crate::store::Recognised;
 use crate::store::servers::libraries::prevents_start;
@@ -34,7 +34,7 @@ impl Start {
         }
         let mut start = Start::of_unknown_application();
         // Whatever the application is, its library needs a snapshot that it can read.
-        if let Some(broken_snapshot) = errors().find(|error| error.code == Rule::BROKEN_SNAPSHOT) {
+        if let Some(broken_snapshot) = errors().find(|error| error.code == Code::BROKEN_SNAPSHOT) {
             start.advice = broken_snapshot.advice.clone();
         }
         if location.is_real_disk()

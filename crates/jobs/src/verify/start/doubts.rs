@@ -6,7 +6,7 @@ use super::advice::is_chown;
 use super::machine::{self, Location};
 use super::{Cause, reason_of};
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Finding, Findings, Rule};
+use crate::model::{Code, Finding, Findings};
 use crate::node::{LOST_ID, Log, NodeState};
 use crate::store::servers::is_uuid;
 use crate::store::servers::questions::{Case, Effect, Outlook};
@@ -151,7 +151,7 @@ impl Inquiry<'_> {
         file was truncated later, an acknowledged write is lost";
         let has_other_voters = log.is_some_and(|log| log.is_only_voter() == Some(false));
         let is_in_state_file =
-            self.server.files.state_file.is_some() && finding.code == Rule::OLDER_COMMIT;
+            self.server.files.state_file.is_some() && finding.code == Code::OLDER_COMMIT;
         if has_other_voters || is_in_state_file {
             return None;
         }
@@ -207,7 +207,7 @@ impl Inquiry<'_> {
         const AHEAD: &str = "the unfinished snapshot extends beyond the log, so the log is an older \
         copy, or a restore was interrupted";
         let log = self.node.logs.first()?;
-        let stray_files = self.findings.iter().filter(|finding| finding.code == Rule::STRAY_FILES);
+        let stray_files = self.findings.iter().filter(|finding| finding.code == Code::STRAY_FILES);
         let case = stray_files
             .map(|finding| Case::in_log(finding, log))
             .find(|case| case.is_only_voter && case.is_unfinished_snapshot_ahead(self.fs))?;

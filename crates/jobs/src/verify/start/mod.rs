@@ -31,7 +31,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{AppendInstant, Finding, LogIndex, Rule};
+use crate::model::{AppendInstant, Code, Finding, LogIndex};
 use crate::node::NodeState;
 use crate::store::{Format, Owner, Recognised};
 use crate::vfs::Fs;
@@ -154,7 +154,7 @@ impl Start {
             let position = usize::from(start.is_reason_unchecked_item);
             start.not_checked.insert(position, UNCHECKED_AGE);
         }
-        if start.answer == Answer::Yes && findings.with_code(Rule::NO_ACCESS) > 0 {
+        if start.answer == Answer::Yes && findings.with_code(Code::NO_ACCESS) > 0 {
             start.condition = Some("only if it runs as root".to_owned());
         }
         start.add_limit_of_state_file(server);

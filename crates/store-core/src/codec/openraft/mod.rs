@@ -63,7 +63,7 @@ pub enum LeaderIdForm {
 
 /// A vote.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DecodedVote {
+pub(crate) struct DecodedVote {
     /// The term of the vote.
     pub term: u64,
     /// Candidate, if the vote names one.

@@ -15,7 +15,7 @@ const SHARE_BYTES_MAX: u64 = 1 << 20;
 
 /// The branches whose leaves the helper reads.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum Help {
+pub(crate) enum Help {
     #[default]
     EveryOther,
     /// For a caller that has much work of its own for each leaf.
@@ -23,7 +23,7 @@ pub enum Help {
 }
 
 /// A forward [`Walk`] that may have a helper.
-pub struct Helped<T: Tree> {
+pub(crate) struct Helped<T: Tree> {
     walk: Walk<T>,
     turns: Turns,
     shares: Option<Receiver<Vec<T::Leaf>>>,
@@ -32,7 +32,7 @@ pub struct Helped<T: Tree> {
 
 impl<T: Tree> Helped<T> {
     /// `helper` must be a new walk over the same tree as `walk`, with a buffer of its own.
-    pub fn new<'s>(
+    pub(crate) fn new<'s>(
         scope: &'s Scope<'s, '_>,
         walk: Walk<T>,
         helper: Option<Walk<T>>,
@@ -56,7 +56,7 @@ impl<T: Tree> Helped<T> {
     }
 
     /// As [`Walk::step`].
-    pub fn step(&mut self) -> Option<Result<VisitOf<T>, StoreError>> {
+    pub(crate) fn step(&mut self) -> Option<Result<VisitOf<T>, StoreError>> {
         if let Some(leaf) = self.ready.next() {
             return Some(Ok(Visit::Leaf(leaf)));
         }
@@ -146,7 +146,7 @@ fn help<T: Tree>(mut walk: Walk<T>, extent: Help, shares: &SyncSender<Vec<T::Lea
 mod tests {
     use super::*;
     use crate::containers::btree::{BranchKeys, Keys, Node, PageBuffer};
-    use raftlog_model::{Code, Fault, FaultKind};
+    use raftlog_model::{Code, FaultKind, Finding};
 
     const FAN: u64 = 5;
     const HEIGHT: u32 = 3;
@@ -200,8 +200,8 @@ mod tests {
             (child.0, self.page_bytes)
         }
 
-        fn fault(&self, _: &(u64, u32), kind: FaultKind) -> Fault {
-            Fault::new(Code::DAMAGED_DATABASE, kind)
+        fn fault(&self, _: &(u64, u32), kind: FaultKind) -> Finding {
+            Finding::new(Code::DAMAGED_DATABASE, kind)
         }
 
         fn compare(&self, _: &[u8], _: &[u8]) -> Option<std::cmp::Ordering> {

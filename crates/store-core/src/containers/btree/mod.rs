@@ -17,8 +17,9 @@ pub use catch::{Catch, Catcher, Linked, Pair};
 #[cfg(any(feature = "memory", test))]
 pub use counting_file::CountingFile;
 pub use heads::{CheckedEntries, HEAD_RUNS_MAX};
-pub use helped::{Help, Helped};
+pub(crate) use helped::{Help, Helped};
 pub use pages::{PageBuffer, Pages};
 pub use salvage::{LeafRun, NewestEntries, Recovered, count_entries};
 pub use set::PageSet;
-pub use walk::{BranchKeys, DEPTH_MAX, Damaged, KEY_OF_PAGE, Keys, Node, Tree, Visit, Walk};
+pub(crate) use walk::DEPTH_MAX;
+pub use walk::{BranchKeys, Damaged, KEY_OF_PAGE, Keys, Node, Tree, Visit, Walk};

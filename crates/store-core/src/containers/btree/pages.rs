@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::api::StoreError;
 use raftlog_model::bytes::set_len;
-use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
+use raftlog_model::{Code, FaultKind, Finding, IoError, Place, SharedBytes};
 use raftlog_vfs::{VfsFile, read_exact_at};
 
 /// Maximum length of the first read of a page. If the page is larger, later reads stop at the end
@@ -58,7 +58,7 @@ impl Default for PageBuffer {
 
 impl PageBuffer {
     /// A buffer with a read budget of `reads_max` times the file size.
-    pub fn with_read_budget(reads_max: u64) -> PageBuffer {
+    pub(crate) fn with_read_budget(reads_max: u64) -> PageBuffer {
         let (bytes, earlier, read_bytes) = Default::default();
         PageBuffer { bytes, earlier, offset_bytes: 0, read_bytes, reads_max }
     }
@@ -118,7 +118,7 @@ impl<Geometry> Pages<Geometry> {
     }
 
     /// Corrects the byte at `offset` in every later read by flipping `bits`.
-    pub fn correct(&mut self, offset: u64, bits: u8) {
+    pub(crate) fn correct(&mut self, offset: u64, bits: u8) {
         *self.wrong_bits.entry(offset).or_default() ^= bits;
     }
 
@@ -130,7 +130,12 @@ impl<Geometry> Pages<Geometry> {
     }
 
     /// Like [`Pages::read`], but into an existing buffer.
-    pub fn read_into(&self, bytes: &mut Vec<u8>, offset: u64, len: u64) -> Result<(), StoreError> {
+    pub(crate) fn read_into(
+        &self,
+        bytes: &mut Vec<u8>,
+        offset: u64,
+        len: u64,
+    ) -> Result<(), StoreError> {
         let failed = |source| StoreError::Io(IoError::new("read", &*self.path, source).at(offset));
         // A damaged page may contain a huge length. Capping it at the file size keeps the buffer
         // from exhausting memory.
@@ -164,7 +169,7 @@ impl<Geometry> Pages<Geometry> {
             > self.size_bytes.saturating_mul(buffer.reads_max)
         {
             let found = "too many pages overlap, so this page was not read".to_owned();
-            let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found });
+            let fault = Finding::new(Code::DAMAGED_DATABASE, FaultKind::Note { found });
             return Err(fault.at(self.place(offset, len)).into());
         }
         let bytes = self.read_page_unlimited((offset, len), buffer, read_ahead_bytes, used)?;

@@ -22,7 +22,7 @@ pub struct LeafRun<Leaf> {
 
 impl<Leaf: Copy> LeafRun<Leaf> {
     /// The part of this run inside `range`.
-    pub fn inside(self, range: IndexRange) -> Option<LeafRun<Leaf>> {
+    pub(crate) fn inside(self, range: IndexRange) -> Option<LeafRun<Leaf>> {
         Some(LeafRun { range: self.range.intersection(range)?, ..self })
     }
 

@@ -50,12 +50,8 @@ impl PageSet {
     }
 
     /// Number of pages in the set.
+    #[expect(clippy::len_without_is_empty, reason = "no caller asks that")]
     pub fn len(&self) -> u64 {
         self.len
-    }
-
-    /// Whether it has no page.
-    pub fn is_empty(&self) -> bool {
-        self.len == 0
     }
 }

@@ -4,14 +4,14 @@ use std::cmp::Ordering;
 
 use crate::api::StoreError;
 use crate::containers::btree::PageBuffer;
-use raftlog_model::{Fault, FaultKind};
+use raftlog_model::{FaultKind, Finding};
 
 /// The field in the fault for a key that is out of order.
 #[doc(hidden)]
 pub const KEY_OF_PAGE: &str = "a key of a page";
 
 /// Maximum tree depth that is read. Sound trees have at most ten levels.
-pub const DEPTH_MAX: usize = 64;
+pub(crate) const DEPTH_MAX: usize = 64;
 /// Maximum number of bytes that are read ahead. Entry payloads share the read-ahead buffer, so
 /// holding one payload keeps the whole buffer in memory.
 const READ_AHEAD_BYTES_MAX: u64 = 128 * 1024;
@@ -64,7 +64,7 @@ pub trait Tree {
     fn extent(&self, child: &Self::Child) -> (u64, u64);
 
     /// Creates a fault at the location of a page.
-    fn fault(&self, child: &Self::Child, kind: FaultKind) -> Fault;
+    fn fault(&self, child: &Self::Child, kind: FaultKind) -> Finding;
 
     /// Compares two keys; `None` if their order is unknown.
     fn compare(&self, one: &[u8], other: &[u8]) -> Option<Ordering> {
@@ -117,7 +117,7 @@ pub struct Damaged<Child> {
     /// The reference to the page.
     pub child: Child,
     /// What is wrong with the page.
-    pub fault: Box<Fault>,
+    pub fault: Box<Finding>,
     /// The bounds of its keys.
     pub bounds: Bounds,
 }
@@ -196,7 +196,7 @@ impl<T: Tree> Walk<T> {
     }
 
     /// Skips the pages for whose highest key `is_before` is true.
-    pub fn skipping(
+    pub(crate) fn skipping(
         mut self,
         is_before: impl Fn(&[u8]) -> bool + Send + Sync + 'static,
     ) -> Walk<T> {
@@ -262,7 +262,7 @@ impl<T: Tree> Walk<T> {
 
     /// Skips and returns the siblings that follow the leaf that [`Walk::step`] has just returned.
     /// If `step` has just returned a branch, this skips the children of that branch instead.
-    pub fn skip_siblings(&mut self) -> Vec<T::Child> {
+    pub(crate) fn skip_siblings(&mut self) -> Vec<T::Child> {
         let Some(level) = self.stack.last_mut() else { return Vec::new() };
         let first = level.next.take().into_iter();
         first.flat_map(|first| (first..).map_while(|n| T::child(&level.branch, n))).collect()

@@ -10,9 +10,9 @@ use crate::api::{Store, StoreError};
 use crate::codec::{Flavor, ValueCodec};
 use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::{self, USE_EXPORT_TO, USE_IMPORT_FROM};
+use crate::formats::embedded::rollback::old_records::OldRecords;
 use crate::formats::embedded::rows::entry_at;
 use crate::formats::embedded::siblings;
-use crate::formats::embedded::way_back::old_records::OldRecords;
 use crate::formats::embedded::{GroupLayout, KeyNote, MarkExample, Marks, Record, RustLibrary};
 use crate::formats::redb::described::{LogLayout, RecordedLayout};
 use crate::formats::redb::note::RedbNote;
@@ -245,7 +245,7 @@ impl SharedFacts {
 }
 
 /// A group that is about to leave its redb file.
-pub struct Departure<'d> {
+pub(crate) struct Departure<'d> {
     source: &'d dyn Store,
     group: &'d GroupId,
     state: LogState,
@@ -258,7 +258,7 @@ impl<'d> Departure<'d> {
     ///
     /// # Errors
     /// If the file cannot be read.
-    pub fn read(
+    pub(crate) fn read(
         fs: &dyn Fs,
         source: &'d dyn Store,
         group: &'d GroupId,
@@ -315,7 +315,7 @@ impl<'d> Departure<'d> {
     }
 
     /// Says where the file has a ConfState that would not reach the FastLog.
-    pub fn stranded_members(&self) -> Option<String> {
+    pub(crate) fn stranded_members(&self) -> Option<String> {
         let (layout, mut state) = self.for_raft_rs()?;
         let is_own = |key: &Vec<u8>| is_log_key(&self.state, key);
         if state.stable.keys().any(|key| is_own(key) && *key == layout.key(&state, Record::Members))

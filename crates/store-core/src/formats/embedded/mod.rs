@@ -4,7 +4,7 @@
 //! A *row* is an entry as the program encodes it. A *record* is its vote, its commit index or its
 //! last purged entry, likewise encoded. `layout` says which codec and keys a group has. `rows` and
 //! `records` convert between the program's bytes and FastLog's fields. `keys` names the records,
-//! `restart` holds the vote for a start after a crash, and `way_back` shows a whole
+//! `restart` holds the vote for a start after a crash, and `rollback` shows a whole
 //! FastLog as the program would hold it in redb.
 
 mod confirmed_marks;
@@ -26,7 +26,7 @@ mod restart;
 mod rows;
 mod siblings;
 
-mod way_back;
+mod rollback;
 
 #[doc(hidden)]
 pub use crate::formats::redb::note::KeyNote;
@@ -37,8 +37,9 @@ pub use confirmed_marks::ConfirmedMarks;
 pub use empty_tables::adopt_empty_tables;
 #[doc(hidden)]
 pub use forecast::Forecast;
+pub(crate) use gaps::Departure;
 #[doc(hidden)]
-pub use gaps::{Departure, RollbackGap, RollbackRoute, stores_no_marks};
+pub use gaps::{RollbackGap, RollbackRoute, stores_no_marks};
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
 #[doc(hidden)]
@@ -46,12 +47,14 @@ pub use marks::{Marks, RustLibrary};
 #[doc(hidden)]
 pub use members::{EntryForm, PurgedMembership, StoredConfState};
 #[doc(hidden)]
-pub use node_record::{NodeRecord, StoreKind, last_index};
+pub(crate) use node_record::last_index;
+pub use node_record::{NodeRecord, StoreKind};
 pub use own_records::{Boundaries, is_interpreted};
 #[doc(hidden)]
 pub use places::RedbPlace;
+pub(crate) use purge_record::MarkExample;
 #[doc(hidden)]
-pub use purge_record::{MarkExample, read_purge_record};
+pub use purge_record::read_purge_record;
 #[doc(hidden)]
 pub use raft_rs::USE_IMPORT_FROM;
 pub use records::fold_records;
@@ -67,6 +70,6 @@ pub use rows::{sample_vote, with_lookup};
 #[doc(hidden)]
 pub use siblings::{Siblings, TABLES_FILE, is_new_group, records_only_tables, stands_for_no_group};
 
-pub use way_back::WayBack;
+pub use rollback::Rollback;
 #[doc(hidden)]
-pub use way_back::{Instructions, with_hashicorp_keys};
+pub use rollback::{Instructions, with_hashicorp_keys};

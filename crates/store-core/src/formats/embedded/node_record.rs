@@ -125,7 +125,7 @@ impl NodeRecord {
 }
 
 /// The last index of a log, even if all its entries are purged.
-pub fn last_index(group: &LogState) -> Option<LogIndex> {
+pub(crate) fn last_index(group: &LogState) -> Option<LogIndex> {
     group.bounds.map(IndexRange::last).max(group.compacted.map(|id| id.index))
 }
 

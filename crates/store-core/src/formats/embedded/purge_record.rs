@@ -133,7 +133,7 @@ pub(super) fn readings_of(bytes: &[u8]) -> impl Iterator<Item = (usize, LogId)> 
 
 /// The purge mark that a store would write for `MarkExample::ID`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MarkExample {
+pub(crate) struct MarkExample {
     key: String,
     value: Vec<u8>,
 }

@@ -20,14 +20,14 @@ use raftlog_model::{EntryKind, IoError};
 pub use driver::FastLogDriver;
 pub use raftlog_fastlog::format::ANCHOR_FILE;
 pub use read::FastLogStore;
+pub(crate) use recognise::is_part;
 #[doc(hidden)]
 pub use recognise::{durability_of, is_archive};
-pub use recognise::{is_part, recognise};
-pub use salvage::FastLogSalvage;
+pub(crate) use salvage::FastLogSalvage;
 pub use write::FastLogSink;
 
 /// What a FastLog store can hold: everything except logs with index gaps.
-pub static PROFILE: Profile = Profile {
+pub(crate) static PROFILE: Profile = Profile {
     format: Format::FastLog,
     schema: "",
     holds: Holds {
@@ -58,7 +58,7 @@ pub fn store_error(dir: &Path, error: Error) -> StoreError {
         Error::Io(error) | Error::Poisoned { cause: error, .. } => {
             StoreError::Io(copy_error(&error))
         }
-        Error::Fault(fault) => StoreError::Fault(fault),
+        Error::Fault(fault) => StoreError::from(*fault),
         Error::Locked { path, holder } => StoreError::Locked { path, holder },
         Error::NotFound { path, reason } => {
             StoreError::NotFound { path, reason: reason.to_owned(), seen: Vec::new() }
@@ -66,7 +66,7 @@ pub fn store_error(dir: &Path, error: Error) -> StoreError {
         Error::Unsupported { path, what } => StoreError::Unsupported {
             path,
             what,
-            way_out: "use the version of raftlog that wrote it, or a newer one".to_owned(),
+            next_step: "use the version of raftlog that wrote it, or a newer one".to_owned(),
         },
         Error::Stopped => StoreError::Stopped,
         other @ (Error::NotEmpty { .. }
@@ -75,7 +75,7 @@ pub fn store_error(dir: &Path, error: Error) -> StoreError {
         | Error::Closed) => StoreError::Refused {
             path: dir.to_owned(),
             what: other.to_string(),
-            way_out:
+            next_step:
                 "a FastLog store holds only logs without holes, within the limits of its format"
                     .to_owned(),
         },

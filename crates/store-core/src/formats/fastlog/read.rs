@@ -24,7 +24,7 @@ use raftlog_fastlog::{
     Error, Followed, Follower, LogView, PlacedEntry, RecordView, SpanVisitor, Standing,
 };
 use raftlog_model::{
-    Durability, Fault, GroupId, HardState, IndexRange, LogState, Place, SharedBytes,
+    Durability, Finding, GroupId, HardState, IndexRange, LogState, Place, SharedBytes,
 };
 use raftlog_vfs::{Fs, Vfs};
 
@@ -42,7 +42,7 @@ impl FastLogStore {
     /// # Errors
     /// `Locked` if a writer has the store open, `NotFound` if the directory holds no FastLog,
     /// `Unsupported` if a newer version wrote it, or `Io`. Damage is not an error:
-    /// [`Store::opening_faults`] returns it.
+    /// [`Store::opening_findings`] returns it.
     pub fn open(fs: &Arc<dyn Fs>, dir: &Path) -> Result<FastLogStore, StoreError> {
         let live = false;
         FastLogStore::open_watched(fs, dir, live, &mut unwatched)
@@ -106,7 +106,7 @@ impl FastLogStore {
     }
 
     /// Describes the store's settings, as lines of text.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let Some(anchor) = self.view.anchor() else { return Vec::new() };
         let Settings { level, strategy, flush, .. } = anchor.settings;
         let version = format!(
@@ -266,8 +266,8 @@ impl Store for FastLogStore {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        self.view.faults()
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.view.faults().iter().cloned().map(Finding::from).collect()
     }
 
     /// Opening the store has already checked everything, so both levels report the faults found
@@ -286,7 +286,8 @@ impl Store for FastLogStore {
         }
         named_counts.push(("frames", counts.frames));
         Ok(Checked {
-            faults: self.view.faults().to_vec(),
+            state: None,
+            findings: self.opening_findings(),
             checked_bytes: counts.frame_bytes,
             torn_bytes: self.view.torn().map_or(0, |torn| torn.place.len_bytes),
             counts: named_counts,

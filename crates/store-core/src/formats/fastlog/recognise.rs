@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::{StoreError, io_error};
+use crate::api::StoreError;
 use crate::formats::content::SEGMENTS_PROBED;
 use crate::formats::fastlog::ANCHOR_FILE;
 use crate::io::files::{bytes_at, has_bytes_at};
@@ -15,15 +15,7 @@ use raftlog_fastlog::format::{
 use raftlog_model::Durability;
 use raftlog_vfs::Fs;
 
-/// The evidence that `dir` is a FastLog store, as lines of text; `None` if it is not one.
-///
-/// # Errors
-/// When `dir` cannot be listed, or one of its files cannot be read.
-pub fn recognise(fs: &dyn Fs, dir: &Path) -> Result<Option<Vec<String>>, StoreError> {
-    evidence_in(fs, dir, &fs.list(dir).map_err(io_error("list", dir))?)
-}
-
-/// Like [`recognise`], but uses the existing directory listing `names`.
+/// The evidence that a directory with these `names` is a FastLog, as lines of text; `None` if it is not.
 pub(super) fn evidence_in(
     fs: &dyn Fs,
     dir: &Path,
@@ -84,6 +76,6 @@ pub fn is_archive(dir: &Path, names: &[PathBuf]) -> bool {
 }
 
 /// Whether a file that begins with `head` belongs to a FastLog directory.
-pub fn is_part(head: &[u8]) -> bool {
+pub(crate) fn is_part(head: &[u8]) -> bool {
     head.starts_with(&ANCHOR_MAGIC) || head.starts_with(&SEGMENT_MAGIC)
 }

@@ -38,8 +38,8 @@ use raftlog_fastlog::format::{
 };
 use raftlog_model::bytes::{crc32_likely_wrong_byte, crc32_wrong_byte, u32_at};
 use raftlog_model::{
-    Code, Durability, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place,
-    Severity, Term,
+    Code, Durability, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+    Term,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -80,18 +80,18 @@ fn first_frame_ending_after(frames: &[Place], at: Position) -> Option<&Place> {
 
 /// Whether a fault means that records are lost: a segment is missing, bytes before sound records
 /// are damaged (R115), or a record cannot be decoded (R122).
-fn means_lost_records(fault: &Fault) -> bool {
+fn means_lost_records(fault: &Finding) -> bool {
     // The fault code does not identify a missing segment, because a damaged segment header has the
     // same code. Nor does the `FaultKind` alone, because a missing anchor has the same kind. So
     // check both that the kind is `Missing` and that the file is a segment.
-    let is_missing_segment = matches!(fault.kind, FaultKind::Missing { .. })
+    let is_missing_segment = matches!(fault.facts, FaultKind::Missing { .. })
         && fault.place.as_ref().is_some_and(|place| position_of(place).0 > SegmentNo(0));
     fault.severity == Severity::Error
         && (is_missing_segment || matches!(fault.code, Code::DAMAGE | Code::UNDECODABLE))
 }
 
 /// A damaged FastLog, opened for repair.
-pub struct FastLogSalvage {
+pub(crate) struct FastLogSalvage {
     store: FastLogStore,
     groups: BTreeMap<GroupId, Selection>,
     /// The lost frames that an intact frame follows.
@@ -100,7 +100,7 @@ pub struct FastLogSalvage {
     mended: Vec<Place>,
     /// Damage outside of the frames, for example in a segment header. A repair writes a new log
     /// without this damage.
-    renewed: Vec<Fault>,
+    renewed: Vec<Finding>,
     may_lack_groups: bool,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
@@ -124,7 +124,7 @@ struct Selection {
 
 impl FastLogSalvage {
     /// Opens the log in `dir`. The caller must have locked its anchor, if there is one.
-    pub fn open(
+    pub(crate) fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         lock: Option<Box<dyn Held>>,
@@ -139,7 +139,7 @@ impl FastLogSalvage {
             store = FastLogStore::open_watched(mended.fs(), dir, live, watch)?;
             lost = lost_frames(&store)?;
         }
-        let faults = store.opening_faults().to_vec();
+        let faults = store.opening_findings().to_vec();
         let batches = damaged_batches(mended.fs().as_ref(), &store, &lost)?;
         if !batches.is_empty() {
             // Reopen the log, treating each valid frame in these batches as independent.
@@ -148,7 +148,8 @@ impl FastLogSalvage {
             })?;
         }
         // If a lost region contains no damaged frame, its frames are missing altogether.
-        let all = faults.iter().chain(store.opening_faults());
+        let at_opening = store.opening_findings();
+        let all = faults.iter().chain(&at_opening);
         let regions =
             all.filter(|fault| means_lost_records(fault)).filter_map(|fault| fault.place.as_ref());
         let missing = regions.filter(|region| !lost.iter().any(|frame| begins_in(region, frame)));
@@ -173,7 +174,7 @@ impl FastLogSalvage {
             // An archive lacks the newest segments, which are still in the log directory.
             losses.push(AFTER_LAST);
         }
-        losses.order();
+        losses.sort();
         let has_base_after_losses =
             store.view.has_exact_state() && losses.last().is_some_and(|last| *last != AFTER_LAST);
         let ids = store.groups()?;
@@ -194,8 +195,8 @@ impl FastLogSalvage {
         // Damage affects the whole log, so report it once, with the first group. R114 is an
         // interrupted write at the end.
         let is_in_frames =
-            |fault: &Fault| means_lost_records(fault) || fault.code == Code::TORN_WRITE;
-        let (in_frames, others): (Vec<Fault>, Vec<Fault>) =
+            |fault: &Finding| means_lost_records(fault) || fault.code == Code::TORN_WRITE;
+        let (in_frames, others): (Vec<Finding>, Vec<Finding>) =
             faults.into_iter().partition(is_in_frames);
         if let Some(first) = groups.values_mut().next() {
             in_frames.into_iter().for_each(|fault| first.salvaged.add_dropped(fault));
@@ -226,7 +227,8 @@ fn absent_segments(store: &FastLogStore, dir: &Path) -> Vec<Place> {
 
 /// The damaged frames in log order, excluding a torn write at the end.
 fn lost_frames(store: &FastLogStore) -> Result<Vec<Place>, StoreError> {
-    let regions = store.opening_faults().iter().filter(|fault| means_lost_records(fault));
+    let findings = store.opening_findings();
+    let regions = findings.iter().filter(|fault| means_lost_records(fault));
     let regions: Vec<&Place> = regions.filter_map(|fault| fault.place.as_ref()).collect();
     let mut frames = Vec::new();
     if regions.is_empty() {
@@ -386,8 +388,9 @@ fn damaged_batches(
     let mut batches = Vec::new();
     // A missing segment (R116) has no frames.
     let has_frames =
-        |fault: &&Fault| means_lost_records(fault) && fault.code != Code::MISSING_FILES;
-    let losses = store.opening_faults().iter().filter(has_frames);
+        |fault: &&Finding| means_lost_records(fault) && fault.code != Code::MISSING_FILES;
+    let findings = store.opening_findings();
+    let losses = findings.iter().filter(has_frames);
     let regions = losses.filter_map(|fault| fault.place.as_ref());
     for region in regions.filter(|region| region.len_bytes > 0) {
         let source = Source::open(fs, &region.file)?;
@@ -462,7 +465,10 @@ struct FoundRecords {
 }
 
 /// Finds each group's live state records.
-fn find_state_records(store: &FastLogStore, faults: &[Fault]) -> Result<FoundRecords, StoreError> {
+fn find_state_records(
+    store: &FastLogStore,
+    faults: &[Finding],
+) -> Result<FoundRecords, StoreError> {
     let headers = faults
         .iter()
         .filter(|fault| fault.code == Code::MISSING_FILES && fault.severity == Severity::Error);
@@ -655,7 +661,7 @@ impl Salvage for FastLogSalvage {
         &self.mended
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &self.renewed
     }
 

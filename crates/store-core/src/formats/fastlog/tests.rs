@@ -97,7 +97,7 @@ fn a_store_returns_everything_that_was_written() {
     let path = write_log(dir.path());
     let fs: Arc<dyn Fs> = Arc::new(OsFs);
     let store = FastLogStore::open(&fs, &path).expect("opens");
-    assert_eq!(store.opening_faults(), []);
+    assert_eq!(store.opening_findings(), []);
     assert_eq!(store.groups().expect("read"), [GroupId::Unnamed, GroupId::named("empty")]);
     let bounds = IndexRange::new(LogIndex(10), LogIndex(3000));
     assert_eq!(store.state(&GroupId::Unnamed).expect("known"), LogState { bounds, ..state() });

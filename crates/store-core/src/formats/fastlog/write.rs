@@ -60,7 +60,7 @@ impl FastLogSink {
         StoreError::Refused {
             path: self.partial.target().path().to_owned(),
             what: what.to_owned(),
-            way_out: "give groups in ascending order, each before its entries".to_owned(),
+            next_step: "give groups in ascending order, each before its entries".to_owned(),
         }
     }
 }

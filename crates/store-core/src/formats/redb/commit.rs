@@ -17,13 +17,13 @@ use crate::formats::redb::length::size_fault;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::TableRoles;
 use crate::formats::redb::survey::{ReadPage, survey};
-use raftlog_model::{Code, Fault, FaultKind, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Severity};
 
 pub struct ChosenCommit {
     pub commit: Slot,
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// A newer commit that is not used because it is damaged, and the first damage in it.
-    pub newer: Option<(Slot, Box<Fault>)>,
+    pub newer: Option<(Slot, Box<Finding>)>,
     /// How the file was closed, as one line.
     pub close_status: String,
 }
@@ -42,7 +42,7 @@ pub fn ensure_supported_version(header: &Header, pages: &Pages) -> Result<(), St
         }
         (false, false) => return Ok(()),
     };
-    let way_out = match version {
+    let next_step = match version {
         2 | 3 => return Ok(()),
         1 => {
             "read it with redb 1 (or the application that wrote it), and write a new file with \
@@ -57,12 +57,12 @@ pub fn ensure_supported_version(header: &Header, pages: &Pages) -> Result<(), St
     Err(StoreError::Unsupported {
         path: pages.path().to_path_buf(),
         what: format!("raftlog reads redb file formats 2 and 3, but not {version}"),
-        way_out: way_out.to_owned(),
+        next_step: next_step.to_owned(),
     })
 }
 
 /// The fault for a slot with a wrong checksum.
-fn slot_fault(pages: &Pages, is_second: bool, slot: &Slot) -> Fault {
+fn slot_fault(pages: &Pages, is_second: bool, slot: &Slot) -> Finding {
     let [first_at, second_at] = SLOTS_AT;
     let (what, at) = match is_second {
         false => ("commit slot 0", first_at),
@@ -71,18 +71,19 @@ fn slot_fault(pages: &Pages, is_second: bool, slot: &Slot) -> Fault {
     let (expected, found) =
         (format!("{:032x}", slot.stored_checksum), format!("{:032x}", slot.computed_checksum));
     let place = pages.place(at as u64, SLOT_BYTES as u64);
-    Fault::new(Code::DAMAGED_DATABASE, FaultKind::Checksum { what, expected, found }).at(place)
+    Finding::new(Code::DAMAGED_DATABASE, FaultKind::Checksum { what, expected, found }).at(place)
 }
 
 /// Finds everything that is wrong with the header, the commit slots and the file size. The header
 /// fields are checked one by one, because no checksum covers them. A repair clears these faults,
 /// because it writes a new file with its own header.
-pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
+pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Finding> {
     let mut faults = Vec::new();
     let mut field = |what, expected: String, found: String, at: usize, len: usize| {
         let kind = FaultKind::Field { what, expected, found };
-        faults
-            .push(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(at as u64, len as u64)));
+        faults.push(
+            Finding::new(Code::DAMAGED_DATABASE, kind).at(pages.place(at as u64, len as u64)),
+        );
     };
     if header.magic != MAGIC {
         let escaped = |magic: &[u8]| magic.escape_ascii().to_string();
@@ -119,8 +120,9 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
             found: format!("the slot of transaction {}", primary.transaction),
         };
         // "God byte" is redb's name for the header byte that says which slot is the primary one.
-        faults
-            .push(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(GOD_BYTE_AT as u64, 1)));
+        faults.push(
+            Finding::new(Code::DAMAGED_DATABASE, kind).at(pages.place(GOD_BYTE_AT as u64, 1)),
+        );
     }
     faults
 }
@@ -162,7 +164,7 @@ pub fn choose_commit(header: &Header, pages: &Pages) -> Result<ChosenCommit, Sto
     Ok(ChosenCommit { commit, faults, newer, close_status })
 }
 
-fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {
+fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Finding {
     let kind = FaultKind::Rule {
         expected: "at least one intact commit".to_owned(),
         found: format!(
@@ -170,14 +172,14 @@ fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {
             newer.transaction, older.transaction
         ),
     };
-    Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, HEADER_BYTES as u64))
+    Finding::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, HEADER_BYTES as u64))
 }
 
 /// The fault of the first damaged page that a commit uses; `None` if the commit is sound.
-pub fn first_damage(pages: &Pages, commit: &Slot) -> Result<Option<Box<Fault>>, StoreError> {
+pub fn first_damage(pages: &Pages, commit: &Slot) -> Result<Option<Box<Finding>>, StoreError> {
     let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
     let found = survey(pages, commit, &TableRoles::default(), Level::Full, keep_going)?;
     let faults = found.filter(|found| found.damaged).map(|found| found.faults);
-    let is_error = |fault: &Fault| fault.severity == Severity::Error;
+    let is_error = |fault: &Finding| fault.severity == Severity::Error;
     Ok(faults.into_iter().flatten().find(is_error).map(Box::new))
 }

@@ -7,15 +7,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{
-    BatchListener, Batches, Checked, Choice, Entries, Examined, Format, HeadRuns, Heads, Level,
-    LogSource, Names, PrintedLayout, Profile, Record, RecordScan, RedbSchema, Space, Store,
-    StoreError, StoreFile, Unread, batches_of, describe_group, fault_with_message,
+    BatchListener, Batches, Checked, Choice, Entries, Format, HeadRuns, Heads, Level, LogSource,
+    Names, PrintedLayout, Profile, Record, RecordScan, RedbSchema, Space, Store, StoreError,
+    StoreFile, Unread, batches_of, describe_group,
 };
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::read::{FileLayout, RedbStore, holds_log, tables_without_log};
 use crate::formats::redb::schemas;
-use raftlog_model::remedy::Remedy;
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Place, Severity};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, Held};
 
 /// Error message for a file whose groups do not match its file name.
@@ -57,16 +56,16 @@ pub struct RedbDirectory {
     members: BTreeMap<GroupId, Contents>,
     profile: &'static Profile,
     files: Vec<StoreFile>,
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     unrelated_files: UnrelatedFiles,
     _locks: Vec<Option<Box<dyn Held>>>,
 }
 
 /// The files in the log directory that belong to no group.
 #[derive(Default)]
-pub struct UnrelatedFiles {
+pub(crate) struct UnrelatedFiles {
     /// A finding (R117) for each of these files that is not a database without a log.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Table names and row counts from any of these files that are redb databases without a log.
     pub tables: Vec<(String, u64)>,
 }
@@ -74,9 +73,9 @@ pub struct UnrelatedFiles {
 impl UnrelatedFiles {
     /// Lists the tables in the files that belong to no group. `faults` has one finding per file.
     /// A database without a log is only listed, and loses its finding.
-    pub fn new(
+    pub(crate) fn new(
         fs: &dyn Fs,
-        faults: Vec<Fault>,
+        faults: Vec<Finding>,
         given: &RedbSchema,
     ) -> Result<UnrelatedFiles, StoreError> {
         let (mut tables, mut kept) = (Vec::new(), Vec::new());
@@ -102,7 +101,7 @@ enum Contents {
     /// The file is empty: the group has no entries or state yet.
     Empty(LogState),
     /// Nothing can be read because of this damage.
-    Damaged(Fault),
+    Damaged(Finding),
 }
 
 impl Contents {
@@ -114,7 +113,7 @@ impl Contents {
     }
 
     /// The fault that makes the whole file unreadable, if there is one.
-    fn damage(&self, group: &GroupId) -> Option<Fault> {
+    fn damage(&self, group: &GroupId) -> Option<Finding> {
         match self {
             Contents::Damaged(fault) => Some(fault.clone().in_group(group)),
             Contents::Store(_) | Contents::Empty(_) => None,
@@ -164,8 +163,8 @@ impl RedbDirectory {
             None => schemas::described(stores().all(|store| store.profile().holds.terms)),
         };
         let faults_of = |(group, contents): (&GroupId, &Contents)| {
-            let opening = contents.store().map(RedbStore::opening_faults).unwrap_or_default();
-            opening.iter().cloned().chain(contents.damage(group)).collect::<Vec<_>>()
+            let opening = contents.store().map(RedbStore::opening_findings).unwrap_or_default();
+            opening.into_iter().chain(contents.damage(group)).collect::<Vec<_>>()
         };
         let faults = members.iter().flat_map(faults_of).collect();
         let (profile, beside) = (schemas::profile_of_files(schema), UnrelatedFiles::default());
@@ -180,13 +179,13 @@ impl RedbDirectory {
     }
 
     /// Adds the files in the directory that belong to no group.
-    pub fn set_beside(&mut self, beside: UnrelatedFiles) {
+    pub(crate) fn set_beside(&mut self, beside: UnrelatedFiles) {
         self.faults.extend(beside.faults.iter().cloned());
         self.unrelated_files = beside;
     }
 
     /// The reasons why the directory was recognised as a Raft log, one per line.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let stores = || self.members.values().filter_map(Contents::store);
         let mut lines = vec![format!("{} files, one for each group", self.members.len())];
         lines.extend(stores().next().into_iter().flat_map(RedbStore::evidence).cloned());
@@ -195,7 +194,7 @@ impl RedbDirectory {
         lines
     }
 
-    /// Implements [`Store::check`] and, with a `listener`, [`Store::examine_with_entries`].
+    /// Implements [`Store::check`] and, with a `listener`, [`Store::check_with_entries`].
     fn check_with(
         &self,
         level: Level,
@@ -205,7 +204,7 @@ impl RedbDirectory {
         let mut all = Checked::default();
         for (group, contents) in &self.members {
             let Contents::Store(store) = contents else {
-                all.faults.extend(contents.damage(group));
+                all.findings.extend(contents.damage(group));
                 continue;
             };
             let before = all.checked_bytes;
@@ -220,8 +219,8 @@ impl RedbDirectory {
                 break;
             }
         }
-        all.faults.extend(self.files.iter().filter(|file| file.size_bytes == 0).map(empty_file));
-        all.faults.extend(self.unrelated_files.faults.iter().cloned());
+        all.findings.extend(self.files.iter().filter(|file| file.size_bytes == 0).map(empty_file));
+        all.findings.extend(self.unrelated_files.faults.iter().cloned());
         Ok(all)
     }
 
@@ -441,8 +440,8 @@ impl Store for RedbDirectory {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.faults.clone()
     }
 
     fn check(
@@ -453,17 +452,12 @@ impl Store for RedbDirectory {
         self.check_with(level, progress, None)
     }
 
-    fn examine_with_entries(
+    fn check_with_entries(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
         listener: &mut BatchListener<'_>,
-    ) -> Result<Examined, StoreError> {
-        let checked = self.check_with(Level::Full, progress, Some(listener))?;
-        Ok(Examined::of(checked, |fault| self.remedy(fault)))
-    }
-
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.members.values().filter_map(Contents::store).find_map(|store| store.remedy(fault))
+    ) -> Result<Checked, StoreError> {
+        self.check_with(Level::Full, progress, Some(listener))
     }
 
     fn space(&self) -> Result<Space, StoreError> {
@@ -515,10 +509,10 @@ pub fn all_files_empty_error(files: &[StoreFile]) -> StoreError {
 }
 
 /// The finding for an empty file. redb opens such a file as a new database.
-fn empty_file(file: &StoreFile) -> Fault {
+fn empty_file(file: &StoreFile) -> Finding {
     let found = "an empty file: a group that has no entries yet".to_owned();
     let place = Place { file: Arc::from(file.path.as_path()), offset_bytes: 0, len_bytes: 0 };
-    let fault = fault_with_message(Code::STRAY_FILES, found).at(place);
+    let fault = Finding::note(Code::STRAY_FILES, found).at(place);
     fault.as_severity(Severity::Info)
 }
 

@@ -24,7 +24,7 @@ use crate::formats::redb::{
 use crate::new_store::{LogSink, Target, placeholder};
 use crate::salvage::Salvage;
 use raftlog_model::rules::PurgeMark;
-use raftlog_model::{Dialect, Fault, GroupId, LogState, Memberships, SharedBytes};
+use raftlog_model::{Dialect, GroupId, LogState, Memberships, SharedBytes};
 use raftlog_vfs::{Clock, Fs, Held};
 
 pub struct RedbDriver;
@@ -189,7 +189,8 @@ impl Driver for RedbDriver {
                     "the rows or records of this log are tuples, whose bytes differ between redb 2 \
                        and newer releases"
                         .to_owned(),
-                way_out: "omit --redb-format, and let the application convert its file".to_owned(),
+                next_step: "omit --redb-format, and let the application convert its file"
+                    .to_owned(),
             });
         }
         refuse_group((schema, options.redb_files.as_ref()), target, group)
@@ -252,8 +253,7 @@ fn is_only_group(opening: &Opening<'_>) -> bool {
 /// from now on.
 fn take_unrelated_files(opening: &mut Opening<'_>) -> Result<UnrelatedFiles, StoreError> {
     let unrelated = opening.findings.extract_if(.., |finding| finding.advice.is_none());
-    let faults = unrelated.map(|finding| Fault::from(&finding)).collect();
-    UnrelatedFiles::new(opening.fs.as_ref(), faults, &opening.options.redb)
+    UnrelatedFiles::new(opening.fs.as_ref(), unrelated.collect(), &opening.options.redb)
 }
 
 /// A file, and its lock if the file system has locks.

@@ -12,7 +12,7 @@ use crate::containers::btree::CheckedEntries;
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::{Damaged, Pages, Visit, Walk};
 use crate::formats::redb::schema::GroupLog;
-use raftlog_model::{Code, EntryRanges, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place};
+use raftlog_model::{Code, EntryRanges, FaultKind, Finding, GroupId, IndexRange, LogIndex, Place};
 
 /// A page that may have rows of a log.
 pub enum LogPage {
@@ -151,7 +151,7 @@ impl<'p> EntryWalk<'p> {
                     if first.is_none_or(|first| first <= self.range.last()) =>
                 {
                     let fault = damaged.fault.in_group(&self.group);
-                    return Some(Err(Fault { index: first, ..fault }.into()));
+                    return Some(Err(Finding { index: first, ..fault }.into()));
                 }
                 Some(Ok(LogPage::Damaged(..))) | None => self.is_done = true,
                 Some(Err(error)) => {
@@ -242,8 +242,8 @@ impl<'r> Row<'r> {
         let stored = value.clone().or_else(|| leaf.value_range(row)).unwrap_or_default();
         let place = leaf.place_of(file, &stored);
         let fault = |kind| {
-            let fault = Fault::new(Code::UNDECODABLE, kind).at(place.clone()).in_group(group);
-            StoreError::from(Fault { index, ..fault })
+            let fault = Finding::new(Code::UNDECODABLE, kind).at(place.clone()).in_group(group);
+            StoreError::from(Finding { index, ..fault })
         };
         let wrong = |what, expected: &str, found| {
             fault(FaultKind::Field { what, expected: expected.to_owned(), found })
@@ -296,7 +296,7 @@ impl<'p> HeadWalk<'p> {
             return None;
         }
         let kind = FaultKind::Count { what: "rows of a table", expected, found };
-        let fault = Fault::new(Code::DAMAGED_DATABASE, kind).at(place).in_group(&self.walk.group);
+        let fault = Finding::new(Code::DAMAGED_DATABASE, kind).at(place).in_group(&self.walk.group);
         Some(Err(fault.into()))
     }
 }

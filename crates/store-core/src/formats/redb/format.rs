@@ -90,7 +90,7 @@ pub const ROOT_BYTES: usize = 32;
 
 /// Recognises a redb file by its first bytes, and returns the evidence: the magic number or, if
 /// that is damaged, a commit slot with a correct checksum.
-pub fn recognise(head: &[u8]) -> Option<String> {
+pub(crate) fn recognise(head: &[u8]) -> Option<String> {
     if head.starts_with(&MAGIC) {
         return Some("magic number of redb at byte 0".to_owned());
     }

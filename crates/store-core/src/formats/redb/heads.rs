@@ -10,7 +10,7 @@ use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::search::Log;
 use crate::io::feed::Feed;
-use raftlog_model::{Fault, GroupId, HeadRun, Severity};
+use raftlog_model::{Finding, GroupId, HeadRun, Severity};
 
 /// The heads of each log that was read completely.
 pub type KnownHeads = BTreeMap<GroupId, Vec<HeadRun>>;
@@ -62,7 +62,7 @@ impl<'a> Collector<'a> {
     }
 
     /// The heads of each log without a fault. An error that names no group may be in any log.
-    pub fn into_known(self, faults: &[Fault]) -> KnownHeads {
+    pub fn into_known(self, faults: &[Finding]) -> KnownHeads {
         let damaged: BTreeSet<&GroupId> =
             faults.iter().filter_map(|it| it.group.as_ref()).collect();
         let is_anywhere =

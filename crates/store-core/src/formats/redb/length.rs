@@ -12,7 +12,7 @@ use crate::formats::redb::page_reader::Pages;
 use raftlog_model::bytes::first_nonzero;
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Code, Fault, FaultKind, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Severity};
 
 /// redb grows a file by at most one region. If more is missing, the header is probably wrong.
 const MISSING_BYTES_MAX: u64 = REGION_PAGES_MAX as u64 * PAGE_BYTES;
@@ -25,12 +25,12 @@ fn is_format_2(header: &Header) -> bool {
 }
 
 /// The fault for a wrong file size. It is an error if redb refuses the file.
-pub fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
+pub fn size_fault(header: &Header, pages: &Pages) -> Option<Finding> {
     let (found, recorded) = (pages.size_bytes(), header.geometry.recorded_bytes());
     let is_whole = found.is_multiple_of(PAGE_BYTES);
     let is_closed = !header.recovery_required();
     let fault =
-        |kind, offset, len| Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(offset, len));
+        |kind, offset, len| Finding::new(Code::DAMAGED_DATABASE, kind).at(pages.place(offset, len));
     let field = |expected| {
         let found = format!("{found} bytes");
         FaultKind::Field { what: "file size", expected, found }
@@ -56,7 +56,7 @@ pub fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
 
 /// The remedy that gives a file of format 2 its length, if `fault` is about that, and nothing else
 /// is wrong with the header or the newest commit.
-pub fn remedy(header: &Header, pages: &Pages, fault: &Fault) -> Option<Remedy> {
+pub fn remedy(header: &Header, pages: &Pages, fault: &Finding) -> Option<Remedy> {
     let is_about_size = size_fault(header, pages).is_some_and(|own| own.place == fault.place);
     if !is_about_size || !is_format_2(header) || header_faults(header, pages).len() > 1 {
         return None;

@@ -46,19 +46,20 @@ mod write;
 
 pub use crate::api::{Names, RedbFormat, RedbOrigin, RedbSchema};
 pub use crate::new_store::placeholder;
-pub use directory::{RedbDirectory, UnrelatedFiles, group_of, name_pattern_of};
+pub(crate) use directory::UnrelatedFiles;
+pub use directory::{RedbDirectory, group_of, name_pattern_of};
 #[doc(hidden)]
 pub use driver::{RedbDriver, open_any_file, open_file};
-pub use format::recognise;
+pub(crate) use format::recognise;
 #[doc(hidden)]
 pub use map_style::differ_in_style_only;
 pub(crate) use origin::note_for_other_format;
 pub use origin::origin;
-pub(crate) use read::FileLayout;
 pub use read::{RedbStore, holds_log, uses_one_file_per_group};
 #[doc(hidden)]
 pub use read::{SAVEPOINTS, SignOfNoGroup, possible_logs, tables_of_file};
-pub use salvage::{RedbDirectorySalvage, RedbSalvage};
+pub(crate) use salvage::RedbDirectorySalvage;
+pub use salvage::RedbSalvage;
 #[doc(hidden)]
 pub use search::recorded_tables;
 pub(crate) use stable::StateRecord;
@@ -66,7 +67,5 @@ pub(crate) use stable::StateRecord;
 pub use stable::{interpret, record_fault};
 #[doc(hidden)]
 pub use unread::{has_known_terms, has_unknown_vote, places_of_vote, was_read_without_terms};
-pub use write::{RedbDirectorySink, RedbSink, refuse_group};
-
-#[doc(hidden)]
-pub use crate::compat::redb::*;
+pub use write::RedbSink;
+pub(crate) use write::{RedbDirectorySink, refuse_group};

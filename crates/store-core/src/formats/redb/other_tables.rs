@@ -31,12 +31,13 @@ pub use first_keys::first_keys;
 pub use join::Join;
 #[doc(hidden)]
 pub use keep::Keep;
+#[doc(hidden)]
+pub use keys::LAYOUT_KEY;
+pub(crate) use keys::RESTART_KEY;
 pub use keys::{
     Applied, Whereabouts, after_split, applied, has_other_tables, is_log_key, other_keys,
     set_whereabouts, whereabouts, without_other_keys,
 };
-#[doc(hidden)]
-pub use keys::{LAYOUT_KEY, RESTART_KEY};
 #[doc(hidden)]
 pub use log_marks::MarkKey;
 

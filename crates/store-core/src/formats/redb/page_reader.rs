@@ -10,7 +10,7 @@ use crate::formats::redb::format::{Child, Geometry, ORDER_MAX, PAGE_BYTES, PageN
 use crate::formats::redb::layout::KeyForm;
 use crate::formats::redb::page::{Branch, Leaf, Node, Shape, check_page, used_bytes};
 use raftlog_model::bytes::u64_at;
-use raftlog_model::{Code, Fault, FaultKind, Place};
+use raftlog_model::{Code, FaultKind, Finding, Place};
 
 /// Bytes that are read at once when all pages of a file are searched.
 const READ_BYTES: u64 = 1 << 20;
@@ -68,8 +68,8 @@ impl Pages {
     }
 
     /// The fault for a damaged page (R119).
-    pub fn page_fault(&self, page: PageNumber, kind: FaultKind) -> Fault {
-        Fault::new(Code::DAMAGED_DATABASE, kind).at(self.page_place(page))
+    pub fn page_fault(&self, page: PageNumber, kind: FaultKind) -> Finding {
+        Finding::new(Code::DAMAGED_DATABASE, kind).at(self.page_place(page))
     }
 
     /// Divides the file after its first page into pages of the smallest size, `PAGE_BYTES`. Calls
@@ -121,7 +121,7 @@ impl Tree for ShapedTree<'_> {
         (self.pages.geometry.offset_bytes(child.page), child.page.size_bytes())
     }
 
-    fn fault(&self, child: &Child, kind: FaultKind) -> Fault {
+    fn fault(&self, child: &Child, kind: FaultKind) -> Finding {
         self.pages.page_fault(child.page, kind)
     }
 

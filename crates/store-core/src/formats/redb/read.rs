@@ -16,9 +16,9 @@ use std::ops::ControlFlow;
 use std::sync::OnceLock;
 
 use crate::api::{
-    BatchListener, Batches, Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level,
-    Located, LogSource, Names, PrintedLayout, Profile, Record, RecordScan, RedbFormat, Space,
-    Store, StoreError, StoreFile, Unread, batches_of, describe_group,
+    BatchListener, Batches, Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located,
+    LogSource, Names, PrintedLayout, Profile, Record, RecordScan, RedbFormat, Space, Store,
+    StoreError, StoreFile, Unread, batches_of, describe_group,
 };
 use crate::formats::redb::described::{self, Hint, RecordedLayout};
 use crate::formats::redb::directory::UnrelatedFiles;
@@ -28,14 +28,13 @@ use crate::formats::redb::heads::KnownHeads;
 use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::page_reader::Pages;
+use crate::formats::redb::scan;
 use crate::formats::redb::schema::{AssignedTables, TableRoles};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::{Log, state_of};
 use crate::formats::redb::survey::{ReadPage, survey};
 use crate::formats::redb::tables::Table;
-use crate::formats::redb::{length, scan};
-use raftlog_model::remedy::Remedy;
-use raftlog_model::{Fault, GroupId, IndexRange, LogState};
+use raftlog_model::{Finding, GroupId, IndexRange, LogState};
 use raftlog_vfs::Held;
 
 /// The count of a check that says how many persistent savepoints a file has. Absent if it has none.
@@ -51,7 +50,7 @@ pub struct RedbStore {
     roles: TableRoles,
     /// Details that the schema does not determine: layout, file format and file names.
     note: RedbNote,
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     evidence: Vec<String>,
     files: [StoreFile; 1],
     /// Names and row counts of the tables in neighbouring files that belong to no group.
@@ -63,12 +62,12 @@ pub struct RedbStore {
 
 impl RedbStore {
     /// Why the file was recognised as a Raft log, and how it was closed, one fact per line.
-    pub fn evidence(&self) -> &[String] {
+    pub(crate) fn evidence(&self) -> &[String] {
         &self.evidence
     }
 
     /// Records the faults and tables of neighbouring files that belong to no group.
-    pub fn set_beside(&mut self, beside: UnrelatedFiles) {
+    pub(crate) fn set_beside(&mut self, beside: UnrelatedFiles) {
         self.faults.extend(beside.faults);
         self.neighbour_tables = beside.tables;
     }
@@ -94,12 +93,12 @@ impl RedbStore {
 
     /// Whether any table outside the log has rows. If so, and the file has no log, it is some other
     /// program's database.
-    pub fn has_rows_outside_log(&self) -> bool {
+    pub(crate) fn has_rows_outside_log(&self) -> bool {
         self.other_contents().iter().any(|(_, rows)| *rows > 0)
     }
 
     /// Schema, tables and format of this file.
-    pub fn file_layout(&self) -> FileLayout {
+    pub(crate) fn file_layout(&self) -> FileLayout {
         let schema = self.schema();
         let format = self.note.format(schema);
         match &self.log {
@@ -229,8 +228,8 @@ impl Store for RedbStore {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.faults.iter().cloned().map(|fault| self.with_remedy(fault)).collect()
     }
 
     fn check(
@@ -241,17 +240,12 @@ impl Store for RedbStore {
         self.check_with(level, progress, None)
     }
 
-    fn examine_with_entries(
+    fn check_with_entries(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
         listener: &mut BatchListener<'_>,
-    ) -> Result<Examined, StoreError> {
-        let checked = self.check_with(Level::Full, progress, Some(listener))?;
-        Ok(Examined::of(checked, |fault| self.remedy(fault)))
-    }
-
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        length::remedy(&self.header, &self.pages, fault)
+    ) -> Result<Checked, StoreError> {
+        self.check_with(Level::Full, progress, Some(listener))
     }
 
     fn space(&self) -> Result<Space, StoreError> {

@@ -33,16 +33,14 @@ mod remains;
 mod unlisted_logs;
 mod unlisted_tables;
 
-pub use directory::RedbDirectorySalvage;
+pub(crate) use directory::RedbDirectorySalvage;
 pub(super) use remains::{Remains, open_salvage};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use crate::api::{
-    Entries, Format, RedbFormat, RedbOrigin, RedbSchema, StoreError, StoreFile, fault_with_expected,
-};
+use crate::api::{Entries, Format, RedbFormat, RedbOrigin, RedbSchema, StoreError, StoreFile};
 use crate::codec::ValueCodec;
 use crate::containers::btree::{NewestEntries, PageBuffer, Recovered, count_entries};
 use crate::formats::redb::directory::UnrelatedFiles;
@@ -62,7 +60,7 @@ use crate::formats::redb::write::RedbSink;
 use crate::formats::redb::{origin, stable};
 use crate::new_store::{LogSink, Sealed, Target};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin, merged};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Order, Place};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 
 /// A damaged redb file.
@@ -81,7 +79,7 @@ pub struct RedbSalvage {
     /// The pages and commit slots in which one wrong byte was corrected.
     mended: Vec<Place>,
     /// Faults in the header or the file size. A repair writes a new file without them.
-    renewed: Vec<Fault>,
+    renewed: Vec<Finding>,
     files: [StoreFile; 1],
     beside: UnrelatedFiles,
     _lock: Option<Box<dyn Held>>,
@@ -150,7 +148,7 @@ impl RedbSalvage {
         let place = pages.place(0, HEADER_BYTES as u64);
         let lost = |suffix: &str| {
             let message = format!("both commit slots are damaged{suffix}");
-            fault_with_expected(Code::DAMAGED_DATABASE, message, "an intact commit slot", None)
+            Finding::expecting(Code::DAMAGED_DATABASE, message, "an intact commit slot", None)
                 .at(place.clone())
         };
         for geometry in [Geometry::OF_REDB_3, Geometry::OF_REDB_2] {
@@ -246,18 +244,18 @@ impl RedbSalvage {
     }
 
     /// Adds the files in the directory that belong to no group.
-    pub fn set_beside(&mut self, mut beside: UnrelatedFiles) {
+    pub(crate) fn set_beside(&mut self, mut beside: UnrelatedFiles) {
         beside.faults.append(&mut self.beside.faults);
         self.beside = beside;
     }
 
     /// Schema, tables and format of this file.
-    pub fn file_layout(&self) -> FileLayout {
+    pub(crate) fn file_layout(&self) -> FileLayout {
         self.layout.clone()
     }
 
     /// Whether there is anything except empty tables.
-    pub fn holds_something(&self) -> bool {
+    pub(crate) fn holds_something(&self) -> bool {
         self.groups.values().any(|group| {
             let has_rows = group.newest_log().is_some_and(|log| log.table.definition.rows > 0);
             let is_damaged = group.salvaged.dropped_total > 0;
@@ -361,7 +359,7 @@ impl Search<'_> {
         if !self.has_last_commit || is_outdated && salvaged.missing.is_empty() {
             salvaged.open_end.get_or_insert(recovered.known.last());
         }
-        unreached.order_by_key(|run| run.range.first());
+        unreached.sort_by_key(|run| run.range.first());
         let log = log.map(|log| (log, true)).or(older.map(|older| (older, false)));
         let log = log.map(|(log, is_newest)| (log.clone(), is_newest));
         let bounds = rows.and_then(|rows| recovered.bounds_by_rows(rows));
@@ -576,11 +574,11 @@ impl Salvage for RedbSalvage {
         self.has_hidden_tables
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &self.beside.faults
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &self.renewed
     }
 

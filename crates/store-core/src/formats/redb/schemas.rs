@@ -16,9 +16,6 @@ use crate::formats::redb::described::SCHEMA_NAME;
 use crate::formats::redb::layout::{KeyForm, Layout, LogTables, RecordTables, ValueForm};
 use raftlog_model::EntryKind;
 
-#[doc(hidden)]
-pub use crate::compat::schemas::*;
-
 /// How a project keeps its Raft log in redb.
 pub struct Schema {
     /// What the tables can hold. The schema name is [`Profile::schema`].
@@ -53,7 +50,7 @@ impl Schema {
 
     /// The layout for a log that did not come from a redb file. A schema that is not `known` has no
     /// record table, so the vote and other records go into the table `conf`.
-    pub fn layout_for_new_log(&self) -> Layout {
+    pub(crate) fn layout_for_new_log(&self) -> Layout {
         let confs =
             if self.known { self.layout.confs.clone() } else { Cow::Borrowed(&ANY_CONF[..]) };
         Layout { confs, ..self.layout.clone() }
@@ -62,7 +59,7 @@ impl Schema {
 
 /// The schemas of known projects, the default first. To support another project, add its schema
 /// here.
-pub static KNOWN: [&Schema; 12] = [
+pub(crate) static KNOWN: [&Schema; 12] = [
     &schema(
         ("raft-boltdb", "the entries of hashicorp/raft-boltdb, with two tables for each group"),
         (ValueCodec::RaftLog, RedbFormat::V3),
@@ -271,7 +268,7 @@ static GENERIC: LazyLock<Vec<Schema>> = LazyLock::new(|| {
 /// The schema of a log that is read by a layout. Nobody can name it, because it says nothing without
 /// that layout.
 #[doc(hidden)]
-pub fn described(has_terms: bool) -> &'static Schema {
+pub(crate) fn described(has_terms: bool) -> &'static Schema {
     const fn with_terms(terms: bool) -> Schema {
         let project = "the tables, types and bytes of the application";
         let mut schema = schema(
@@ -306,13 +303,13 @@ pub fn named(name: &str) -> Option<&'static Schema> {
 }
 
 /// The generic schema for this encoding.
-pub fn of_codec(codec: ValueCodec) -> &'static Schema {
+pub(crate) fn of_codec(codec: ValueCodec) -> &'static Schema {
     GENERIC.iter().find(|schema| schema.codec == codec).unwrap_or(default())
 }
 
 /// The schema of the known project that this encoding identifies. `None` if other programs may use
 /// the same encoding.
-pub fn identified_by_codec(codec: ValueCodec) -> Option<&'static Schema> {
+pub(crate) fn identified_by_codec(codec: ValueCodec) -> Option<&'static Schema> {
     let is_common = codec.may_match_by_chance() || matches!(codec, ValueCodec::Openraft(..));
     KNOWN.into_iter().find(|schema| !is_common && schema.codec == codec)
 }
@@ -331,6 +328,6 @@ pub fn of_target(options: &SinkOptions) -> &'static Schema {
 }
 
 /// What a directory can hold if it has one file per group, each in `schema`.
-pub fn profile_of_files(schema: &'static Schema) -> &'static Profile {
+pub(crate) fn profile_of_files(schema: &'static Schema) -> &'static Profile {
     &schema.profile_of_files
 }

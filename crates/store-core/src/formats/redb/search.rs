@@ -37,7 +37,7 @@ use crate::formats::redb::search::rank::NamedCandidate;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::Words;
-use raftlog_model::{Fault, GroupId, IndexRange, LogState};
+use raftlog_model::{Finding, GroupId, IndexRange, LogState};
 
 /// The log of a file.
 pub enum Log {
@@ -198,7 +198,7 @@ pub fn state_of(
     assigned: &AssignedTables,
     group: &GroupId,
     tables: &GroupTables,
-) -> Result<(LogState, Vec<Fault>), StoreError> {
+) -> Result<(LogState, Vec<Finding>), StoreError> {
     let schema = assigned.schema;
     let (stable, faults) =
         stable::read(pages, &tables.record_tables, (group, schema.codec), PageBuffer::default())?;

@@ -12,7 +12,7 @@ use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
 use crate::formats::redb::unread::is_in_other_encoding;
 use crate::formats::redb::words::{Topic, boundary_of, record_named};
 use raftlog_model::{
-    ByteOrder, Candidate, Code, Fault, FaultKind, GroupId, HardState, LogId, LogIndex, LogState,
+    ByteOrder, Candidate, Code, FaultKind, Finding, GroupId, HardState, LogId, LogIndex, LogState,
     Place, Severity, SharedBytes, SnapshotNote, StableMap, StableValue, Term, Vote,
 };
 
@@ -82,7 +82,7 @@ pub fn read(
     record_tables: &[(RecordTables, Table)],
     (group, codec): (&GroupId, ValueCodec),
     buffer: PageBuffer,
-) -> Result<(StableMap, Vec<Fault>), StoreError> {
+) -> Result<(StableMap, Vec<Finding>), StoreError> {
     let mut stable = StableMap::new();
     let mut faults = Vec::new();
     for (records, table) in record_tables {
@@ -142,7 +142,7 @@ fn decode_value(
     bytes: &SharedBytes,
     codec: ValueCodec,
     place: Place,
-) -> (StableValue, Option<Fault>) {
+) -> (StableValue, Option<Finding>) {
     if codec == ValueCodec::RaftLog {
         let fault = integer_fault(key, bytes, ByteOrder::Big, place);
         return (stable_value(key, bytes.detached(), ByteOrder::Big), fault);
@@ -158,7 +158,7 @@ pub fn read_table(
     table: &(RecordTables, Table),
     codec: ValueCodec,
     buffer: PageBuffer,
-) -> Result<(LogState, Vec<Fault>), StoreError> {
+) -> Result<(LogState, Vec<Finding>), StoreError> {
     let record_tables = std::slice::from_ref(table);
     let (stable, faults) = read(pages, record_tables, (&GroupId::Unnamed, codec), buffer)?;
     Ok((state_of_keys(stable, codec, std::slice::from_ref(&table.0)), faults))
@@ -183,13 +183,13 @@ fn key_in_group<'k>(
 
 /// Returns the fault if the value of a stable key does not decode as the record that the key names.
 /// This function is for stores without separate record tables, such as RocksDB.
-pub fn record_fault(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Fault> {
+pub fn record_fault(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Finding> {
     fault_of(StateRecord::of(key, &[]), value, codec)
 }
 
 /// Like [`fault_of`]. The checksum of the page shows that the program wrote this value, so another
 /// encoding is only a warning.
-fn fault_in_page(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Option<Fault> {
+fn fault_in_page(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Option<Finding> {
     let fault = fault_of(record, value, codec)?;
     if is_in_other_encoding(record?, value, codec) {
         return Some(fault.as_severity(Severity::Warning));
@@ -198,7 +198,7 @@ fn fault_in_page(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -
 }
 
 /// The fault (R125) for a record that does not decode, if the codec defines a format for records.
-fn fault_of(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Option<Fault> {
+fn fault_of(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Option<Finding> {
     // Applications write snapshots in their own formats, so these are not checked.
     let record = record.filter(|record| *record != StateRecord::Snapshot)?;
     if !codec.has_records() || record.is_valid(codec, value) {
@@ -209,7 +209,7 @@ fn fault_of(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Opt
         expected: format!("a record in {}", codec.as_str()),
         found: format!("{} bytes that raftlog cannot read", value.len()),
     };
-    Some(Fault::new(Code::IMPOSSIBLE_STATE, kind))
+    Some(Finding::new(Code::IMPOSSIBLE_STATE, kind))
 }
 
 /// Reads a term and vote stored as JSON under hashicorp/raft's key names. Terms are numbers. A

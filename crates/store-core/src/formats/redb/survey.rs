@@ -3,7 +3,7 @@
 
 use std::ops::ControlFlow;
 
-use crate::api::{Level, StoreError, fault_with_message};
+use crate::api::{Level, StoreError};
 use crate::containers::btree::{Help, Helped, PageBuffer, PageSet};
 use crate::formats::redb::format::{Child, PAGE_BYTES, PageNumber, Root, Slot};
 use crate::formats::redb::page::{Leaf, Shape};
@@ -12,7 +12,7 @@ use crate::formats::redb::schema::{TableRole, TableRoles};
 use crate::formats::redb::tables::{
     CONF_PAGE_NAME, FREED_TREE, LOG_PAGE_NAME, TABLE_TREE, Table, tables_in,
 };
-use raftlog_model::{Code, Fault, FaultKind, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Severity};
 
 /// Maximum number of damaged pages that are reported individually. The limit is low in tests so
 /// that they can exceed it.
@@ -25,7 +25,7 @@ const HELPED_ROWS_MIN: u64 = 20_000;
 #[derive(Default)]
 pub struct Survey {
     /// The faults, in the order in which they were found.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Whether a page is damaged. This is the only kind of fault for which redb rejects a commit.
     pub damaged: bool,
     /// Number of damaged pages that were not reported because the fault limit was reached.
@@ -146,7 +146,7 @@ impl Surveyor<'_> {
         let (expected, found) = (root.map_or(0, |root| root.length), tables.len() as u64);
         if self.found.faults.len() == faults_before && expected != found {
             let kind = FaultKind::Count { what: "tables", expected, found };
-            self.found.faults.push(Fault::new(Code::DAMAGED_DATABASE, kind));
+            self.found.faults.push(Finding::new(Code::DAMAGED_DATABASE, kind));
         }
         Ok(tables)
     }
@@ -160,9 +160,9 @@ impl Surveyor<'_> {
         if table.definition.is_multimap {
             self.found.multimaps += 1;
             let found = format!("raftlog does not check the contents of {}", table.describe());
-            self.found.faults.push(
-                fault_with_message(Code::DAMAGED_DATABASE, found).as_severity(Severity::Info),
-            );
+            self.found
+                .faults
+                .push(Finding::note(Code::DAMAGED_DATABASE, found).as_severity(Severity::Info));
             return Ok(());
         }
         let (role, name) = (self.roles.of(&table.name), table.name.escape_debug());
@@ -190,10 +190,10 @@ impl Surveyor<'_> {
         if faults.is_empty() && all_read && found != expected {
             let place = table.root().map(|root| self.pages.page_place(root.page));
             let kind = FaultKind::Count { what, expected, found };
-            faults.push(Fault { place, ..Fault::new(Code::DAMAGED_DATABASE, kind) });
+            faults.push(Finding { place, ..Finding::new(Code::DAMAGED_DATABASE, kind) });
         }
         let group = owner.role.as_ref().and_then(|role| role.group.as_ref());
-        let in_group = |fault: Fault| match group {
+        let in_group = |fault: Finding| match group {
             Some(group) => fault.in_group(group),
             None => fault,
         };
@@ -283,7 +283,7 @@ impl Surveyor<'_> {
         true
     }
 
-    fn add_damage(&mut self, fault: Fault) {
+    fn add_damage(&mut self, fault: Finding) {
         self.found.damaged = true;
         match self.found.faults.len() < FAULTS_MAX {
             true => self.found.faults.push(fault),

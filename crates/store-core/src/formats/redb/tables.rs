@@ -7,7 +7,7 @@ use crate::formats::redb::format::{Child, Root, TableDefinition, TypeName};
 use crate::formats::redb::layout::KeyForm;
 use crate::formats::redb::page::{Leaf, Shape};
 use crate::formats::redb::page_reader::{Pages, Visit, Walk, walk};
-use raftlog_model::{Code, Fault, FaultKind};
+use raftlog_model::{Code, FaultKind, Finding};
 
 /// Shape of the tree that lists the tables.
 pub const TABLE_TREE: Shape = Shape {
@@ -78,14 +78,14 @@ impl Table {
 }
 
 /// The tables in a leaf of the table tree, and a fault for each row that cannot be parsed.
-pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
+pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Finding>) {
     let (mut tables, mut faults) = (Vec::new(), Vec::new());
     for row in 0..leaf.row_count() {
         let value = leaf.value(row);
         let mut fault = |what, expected, found| {
             let place = pages.place_in(leaf, &leaf.value_range(row).unwrap_or_default());
             let kind = FaultKind::Field { what, expected, found };
-            faults.push(Fault::new(Code::DAMAGED_DATABASE, kind).at(place));
+            faults.push(Finding::new(Code::DAMAGED_DATABASE, kind).at(place));
         };
         let Ok(name) = std::str::from_utf8(leaf.key(row)) else {
             let found = leaf.key(row).escape_ascii().to_string();
@@ -116,7 +116,7 @@ pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
 pub fn read_tables(
     pages: &Pages,
     root: Option<Root>,
-) -> Result<(Vec<Table>, Vec<Fault>), StoreError> {
+) -> Result<(Vec<Table>, Vec<Finding>), StoreError> {
     let (mut tables, mut faults) = (Vec::new(), Vec::new());
     let (mut roots, mut repeated_bytes) = (BTreeSet::new(), 0u64);
     let mut walk = walk(pages, TABLE_TREE, root.map(|root| root.child));

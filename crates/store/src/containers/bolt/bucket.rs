@@ -6,7 +6,7 @@ use crate::containers::bolt::format::{BUCKET_BYTES, PageId};
 use crate::containers::bolt::page::{Element, Leaf};
 use crate::containers::bolt::page_reader::{Pages, Root, Visit, Walk};
 use raftlog_model::bytes::u64_at;
-use raftlog_model::{Code, Fault, FaultKind};
+use raftlog_model::{Code, FaultKind, Finding};
 
 /// Maximum number of buckets that are listed. Programs with a Raft log have only a few.
 const BUCKETS_MAX: usize = 4096;
@@ -23,10 +23,10 @@ pub struct Bucket {
 impl Bucket {
     /// Reads the bucket stored in an element of `leaf`. Fails with R119 (damaged database file).
     #[allow(clippy::result_large_err, reason = "a file has few buckets")]
-    pub fn read(pages: &Pages, leaf: &Leaf, element: &Element) -> Result<Bucket, Fault> {
+    pub fn read(pages: &Pages, leaf: &Leaf, element: &Element) -> Result<Bucket, Finding> {
         let (value, place) = (leaf.slice(&element.value), pages.value_place(leaf, element));
         let offset = place.offset_bytes;
-        let fault = |kind| Fault::new(Code::DAMAGED_DATABASE, kind).at(place);
+        let fault = |kind| Finding::new(Code::DAMAGED_DATABASE, kind).at(place);
         let Some(root) = u64_at(value, 0).filter(|_| value.len() >= BUCKET_BYTES) else {
             let (needed_bytes, found_bytes) = (BUCKET_BYTES as u64, value.len() as u64);
             let what = "value of a bucket";
@@ -51,7 +51,11 @@ impl Bucket {
 
     /// Like [`Bucket::read`], but for an element of the root bucket, which contains only buckets.
     #[allow(clippy::result_large_err, reason = "a file has few buckets")]
-    pub fn read_top_level(pages: &Pages, leaf: &Leaf, element: &Element) -> Result<Bucket, Fault> {
+    pub fn read_top_level(
+        pages: &Pages,
+        leaf: &Leaf,
+        element: &Element,
+    ) -> Result<Bucket, Finding> {
         if element.is_bucket {
             return Bucket::read(pages, leaf, element);
         }
@@ -60,13 +64,13 @@ impl Bucket {
             expected: "a bucket".to_owned(),
             found: "a plain value".to_owned(),
         };
-        Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.value_place(leaf, element)))
+        Err(Finding::new(Code::DAMAGED_DATABASE, kind).at(pages.value_place(leaf, element)))
     }
 }
 
 /// Reads the tree of the root bucket, which starts at `root`. Returns its buckets sorted by name,
 /// up to `BUCKETS_MAX`, and a fault for each bucket or page that cannot be read.
-pub fn buckets(pages: &Pages, root: Root) -> Result<(Vec<Bucket>, Vec<Fault>), StoreError> {
+pub fn buckets(pages: &Pages, root: Root) -> Result<(Vec<Bucket>, Vec<Finding>), StoreError> {
     buckets_including(pages, root, &[])
 }
 
@@ -75,7 +79,7 @@ pub fn buckets_including(
     pages: &Pages,
     root: Root,
     wanted: &[&[u8]],
-) -> Result<(Vec<Bucket>, Vec<Fault>), StoreError> {
+) -> Result<(Vec<Bucket>, Vec<Finding>), StoreError> {
     let (mut found, mut faults) = (Vec::new(), Vec::new());
     let mut missing = wanted.to_vec();
     let mut walk = Walk::new(pages, root);

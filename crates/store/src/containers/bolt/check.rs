@@ -4,14 +4,14 @@
 
 use std::ops::ControlFlow;
 
-use crate::api::{StoreError, fault_with_expected};
+use crate::api::StoreError;
 use crate::containers::bolt::bucket::Bucket;
 use crate::containers::bolt::format::{BRANCH, FIRST_PAGE, LEAF, Meta, PageId};
 use crate::containers::bolt::freelist::{Freelist, NUMBER_BYTES, read_freelist};
 use crate::containers::bolt::page::{ELEMENT_FLAG, Leaf, is_no_tree_page};
 use crate::containers::bolt::page_reader::{Pages, Root, Visit, Walk};
 use crate::containers::btree::{PageBuffer, PageSet};
-use raftlog_model::{Code, Fault, FaultKind, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Severity};
 
 /// Maximum number of faults that are reported individually.
 const FAULTS_MAX: usize = 1 << 16;
@@ -27,11 +27,11 @@ pub(crate) fn is_overlooked(facts: &FaultKind) -> bool {
 /// Whether every release of bbolt crashes at `fault` when it opens the file. Only without a freelist does
 /// it walk the trees (`freepages` in `db.go`). It never checks the bounds of an element, and checks page
 /// numbers and the order of keys only from 1.3.7 on.
-pub(crate) fn stops_opening(pages: &Pages, meta: &Meta, fault: &Fault) -> bool {
+pub(crate) fn stops_opening(pages: &Pages, meta: &Meta, fault: &Finding) -> bool {
     let Some(place) = fault.place.as_ref().filter(|_| meta.freelist.is_none()) else {
         return false;
     };
-    match &fault.kind {
+    match &fault.facts {
         FaultKind::Cycle { .. } => true,
         FaultKind::Short { .. } => place.offset_bytes >= pages.size_bytes(),
         // Early releases accept further flags beside these.
@@ -46,7 +46,7 @@ pub(crate) fn stops_opening(pages: &Pages, meta: &Meta, fault: &Fault) -> bool {
 #[derive(Default)]
 pub struct Survey {
     /// The faults, in the order in which they were found.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Number of faults that are not in `faults`, because there are too many.
     pub unreported_faults: u64,
     /// Number of branch pages.
@@ -74,7 +74,7 @@ pub struct Survey {
 pub type LeafVisitor<'l> = dyn FnMut(&[u8], &Leaf) + 'l;
 
 /// The fault for a file that ends before `end_bytes`, the end of its pages in use.
-pub(crate) fn truncation_fault(pages: &Pages, end_bytes: u64) -> Fault {
+pub(crate) fn truncation_fault(pages: &Pages, end_bytes: u64) -> Finding {
     let size_bytes = pages.size_bytes();
     // A rounded size could hide a small difference.
     let (unit, name) = [(1_u64 << 20, "MiB"), (1 << 10, "KiB")]
@@ -84,7 +84,7 @@ pub(crate) fn truncation_fault(pages: &Pages, end_bytes: u64) -> Fault {
     let (size, end) = (size_bytes / unit, end_bytes / unit);
     let message = format!("the file is truncated: {size} {name} of {end} {name}");
     let (expected, found) = (format!("at most {size_bytes}"), Some(end_bytes.to_string()));
-    fault_with_expected(Code::DAMAGED_DATABASE, message, expected, found)
+    Finding::expecting(Code::DAMAGED_DATABASE, message, expected, found)
         .at(pages.place(0, size_bytes))
 }
 
@@ -131,7 +131,7 @@ struct Surveyor<'a> {
 }
 
 impl Surveyor<'_> {
-    fn add(&mut self, fault: Fault) {
+    fn add(&mut self, fault: Finding) {
         if self.found.faults.len() < FAULTS_MAX {
             self.found.faults.push(fault);
         } else {
@@ -194,13 +194,13 @@ impl Surveyor<'_> {
         if let Some(n) = leaf.first_gap {
             let found = format!("a page has an unexpected gap before element {n}");
             let place = self.pages.place(leaf.offset_bytes, leaf.used_bytes());
-            let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(place);
+            let fault = Finding::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(place);
             self.add(fault.as_severity(Severity::Warning));
         }
         if let Some(kind) = leaf.unread_damage() {
             let place = self.pages.place(leaf.offset_bytes, leaf.extent_bytes);
             self.add(
-                Fault::new(Code::DAMAGED_DATABASE, kind).at(place).as_severity(Severity::Warning),
+                Finding::new(Code::DAMAGED_DATABASE, kind).at(place).as_severity(Severity::Warning),
             );
         }
         let Some(page) = leaf.page else { return true };

@@ -6,7 +6,7 @@ use crate::containers::bolt::format::{COUNT_FOLLOWS, FIRST_PAGE, FREELIST, HEADE
 use crate::containers::bolt::page_reader::Pages;
 use crate::containers::btree::PageSet;
 use raftlog_model::bytes::u64_at;
-use raftlog_model::{Code, Fault, FaultKind};
+use raftlog_model::{Code, FaultKind, Finding};
 
 /// How many page numbers are read at once.
 const IDS_PER_READ: u64 = 8 * 1024;
@@ -91,7 +91,7 @@ impl Freelist {
         pages: &Pages,
         reached: &PageSet,
         free: &mut PageSet,
-        report: &mut dyn FnMut(Fault),
+        report: &mut dyn FnMut(Finding),
     ) -> Result<(), StoreError> {
         for first in (0..self.count).step_by(usize::try_from(IDS_PER_READ).unwrap_or(usize::MAX)) {
             let at = self.start.saturating_add(first * NUMBER_BYTES);
@@ -119,7 +119,7 @@ impl Freelist {
                     continue;
                 };
                 let place = pages.place(at + n as u64 * NUMBER_BYTES, NUMBER_BYTES);
-                report(Fault::new(Code::DAMAGED_DATABASE, kind).at(place));
+                report(Finding::new(Code::DAMAGED_DATABASE, kind).at(place));
             }
         }
         Ok(())

@@ -14,7 +14,7 @@ use crate::containers::bolt::format::{
 };
 use crate::containers::bolt::write::PAGE_BYTES_USUAL;
 use crate::salvage::CorrectedView;
-use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Place, Severity};
 use raftlog_vfs::{OpenMode, VfsFile};
 
 /// What is stored in a [`Slot`].
@@ -47,8 +47,8 @@ impl Slot {
         }
     }
 
-    fn fault(&self, code: Code, kind: FaultKind) -> Fault {
-        Fault::new(code, kind).at(self.place.clone())
+    fn fault(&self, code: Code, kind: FaultKind) -> Finding {
+        Finding::new(code, kind).at(self.place.clone())
     }
 
     /// Checks the header of a meta page, which no checksum covers.
@@ -77,7 +77,7 @@ pub struct Metas {
     /// Both slots.
     pub slots: [Slot; 2],
     /// The faults of both slots.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
 }
 
 impl Metas {
@@ -346,7 +346,7 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
     let used_slot = usize::from(rank(second) > rank(first));
     let (used, unused) = if used_slot == 0 { (first, second) } else { (second, first) };
     let meta = used.meta().copied().unwrap_or_default();
-    let mut faults: Vec<Fault> = unused_meta_fault(&meta, unused).into_iter().collect();
+    let mut faults: Vec<Finding> = unused_meta_fault(&meta, unused).into_iter().collect();
     faults.extend(used_meta_faults(&meta, used_slot, used, unused.meta()));
     for (id, slot) in [(0, first), (1, second)] {
         // bbolt skips this header when it opens a file, and writes it anew with the meta.
@@ -362,7 +362,7 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
 
 /// The fault of the unused meta, if any: R123 if the newest commit may be lost, and R119 for any
 /// other damage.
-fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
+fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Finding> {
     let transaction = used.transaction;
     let rule = |expected: &str, found| {
         slot.fault(Code::OLDER_COMMIT, FaultKind::Rule { expected: expected.to_owned(), found })
@@ -412,7 +412,7 @@ fn used_meta_faults(
     slot_number: usize,
     slot: &Slot,
     other: Option<&Meta>,
-) -> Vec<Fault> {
+) -> Vec<Finding> {
     let mut faults = Vec::new();
     let mut add = |code, kind| {
         faults.push(slot.fault(code, kind).as_severity(Severity::Warning));

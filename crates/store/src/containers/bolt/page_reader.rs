@@ -13,7 +13,7 @@ use crate::containers::bolt::page::{
     Branch, Element, Leaf, Node, check_header, check_page, used_bytes,
 };
 use crate::containers::btree::{self, BranchKeys, PageBuffer, Tree};
-use raftlog_model::{Code, Fault, FaultKind, Place, SharedBytes};
+use raftlog_model::{Code, FaultKind, Finding, Place, SharedBytes};
 use raftlog_vfs::VfsFile;
 
 /// How a file is divided into pages.
@@ -102,8 +102,8 @@ impl Pages {
     }
 
     /// Builds an R119 fault (damaged database file) for `page`.
-    pub fn page_fault(&self, page: PageId, kind: FaultKind) -> Fault {
-        Fault::new(Code::DAMAGED_DATABASE, kind).at(self.page_place(page))
+    pub fn page_fault(&self, page: PageId, kind: FaultKind) -> Finding {
+        Finding::new(Code::DAMAGED_DATABASE, kind).at(self.page_place(page))
     }
 
     /// Offset and length of `page` together with its `overflow` pages. Fails if any of them is
@@ -254,8 +254,8 @@ impl Tree for &Pages {
         }
     }
 
-    fn fault(&self, child: &Root, kind: FaultKind) -> Fault {
+    fn fault(&self, child: &Root, kind: FaultKind) -> Finding {
         let (offset, len) = self.extent(child);
-        Fault::new(Code::DAMAGED_DATABASE, kind).at(self.place(offset, len))
+        Finding::new(Code::DAMAGED_DATABASE, kind).at(self.place(offset, len))
     }
 }

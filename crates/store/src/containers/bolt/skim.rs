@@ -5,7 +5,7 @@ use crate::containers::bolt::format::{LEAF, PageHeader};
 use crate::containers::bolt::page::{Branch, Leaf, element_places};
 use crate::containers::bolt::page_reader::{Pages, Root};
 use crate::containers::btree::{self, BranchKeys, Keys, Node, PageBuffer, Tree};
-use raftlog_model::{Fault, FaultKind};
+use raftlog_model::{FaultKind, Finding};
 
 /// So much of a long value is read.
 const HEAD_BYTES: u64 = 512;
@@ -136,7 +136,7 @@ impl Tree for Skim<'_> {
         Tree::extent(&self.0, child)
     }
 
-    fn fault(&self, child: &Root, kind: FaultKind) -> Fault {
+    fn fault(&self, child: &Root, kind: FaultKind) -> Finding {
         Tree::fault(&self.0, child, kind)
     }
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::format::{BRANCH, BUCKET_FLAG, LEAF, Meta, PageHeader};
 use super::*;
 use crate::containers::btree::{CountingFile, Keys};
-use raftlog_model::Fault;
+use raftlog_model::Finding;
 use raftlog_vfs::os::OsFs;
 use raftlog_vfs::{OpenMode, Vfs};
 
@@ -44,7 +44,7 @@ fn open(path: &Path) -> (Pages, Metas) {
 }
 
 /// All faults of a file.
-fn faults(path: &Path) -> Vec<Fault> {
+fn faults(path: &Path) -> Vec<Finding> {
     let (pages, metas) = open(path);
     let found = survey(&pages, &metas.used, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()))
         .expect("survey");
@@ -98,8 +98,14 @@ fn a_log_is_found_after_thousands_of_other_buckets() {
     write_file(&path, 4096, &names.map(|name| (name, &empty)).collect::<Vec<_>>());
     let fs: Arc<dyn raftlog_vfs::Fs> = Arc::new(OsFs);
     let options = crate::api::OpenOptions::default();
-    let opened = crate::open::open(&fs, &raftlog_vfs::os::OsClock, &path, &options);
-    assert_eq!(opened.expect("a log").store.opening_faults(), []);
+    let opened = crate::OpenStore::open(
+        &fs,
+        &raftlog_vfs::os::OsClock,
+        &path,
+        &options,
+        &mut crate::unwatched,
+    );
+    assert_eq!(opened.expect("a log").store.opening_findings(), []);
 }
 
 #[test]
@@ -193,7 +199,7 @@ fn a_written_file_has_the_bytes_that_both_libraries_accepted() {
 
 /// Writes a file with a three-level tree, calls `change` on the bytes starting at `page`, and
 /// returns the file's faults.
-fn faults_after_change(page: u64, change: impl FnOnce(&mut [u8])) -> Vec<Fault> {
+fn faults_after_change(page: u64, change: impl FnOnce(&mut [u8])) -> Vec<Finding> {
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("broken");
     let logs = numbered(3_000, &[40]);
@@ -204,7 +210,7 @@ fn faults_after_change(page: u64, change: impl FnOnce(&mut [u8])) -> Vec<Fault> 
     faults(&path)
 }
 
-fn text_of(faults: &[Fault]) -> String {
+fn text_of(faults: &[Finding]) -> String {
     faults.iter().map(|fault| format!("{fault}\n")).collect()
 }
 

@@ -10,7 +10,7 @@ use crate::containers::rocksdb::checksum::{Checksum, low_32_bits};
 use crate::containers::rocksdb::manifest::string;
 use crate::io::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong, u32_at};
-use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
+use raftlog_model::{Code, FaultKind, Finding, IoError, Place, SharedBytes};
 
 /// Bytes after a block: its compression type and its checksum.
 pub const TRAILER_BYTES: u64 = 5;
@@ -98,7 +98,7 @@ impl BlockFormat {
             return unsupported(&place, what, expected, found);
         }
         let (expected, found) = (expected.to_owned(), found.to_owned());
-        Fault::new(Code::DAMAGED_DATABASE, FaultKind::Field { what, expected, found })
+        Finding::new(Code::DAMAGED_DATABASE, FaultKind::Field { what, expected, found })
             .at(place)
             .into()
     }
@@ -106,7 +106,7 @@ impl BlockFormat {
     /// Like [`BlockFormat::unknown_feature`], for a block that does not decode.
     pub fn undecodable(self, place: &Place, kind: FaultKind) -> StoreError {
         match self.checksum {
-            Checksum::None => Fault::new(Code::DAMAGED_DATABASE, kind).at(place.clone()).into(),
+            Checksum::None => Finding::new(Code::DAMAGED_DATABASE, kind).at(place.clone()).into(),
             _ => not_understood(place, &kind),
         }
     }
@@ -129,7 +129,7 @@ impl Block {
     pub fn read(source: &Source, format: BlockFormat, handle: Handle) -> Result<Block, StoreError> {
         let place = handle.place(source);
         let wrong =
-            |kind| StoreError::from(Fault::new(Code::DAMAGED_DATABASE, kind).at(place.clone()));
+            |kind| StoreError::from(Finding::new(Code::DAMAGED_DATABASE, kind).at(place.clone()));
         let end = place.offset_bytes.saturating_add(place.len_bytes);
         if end > source.size_bytes {
             let what = "end of a block";
@@ -232,9 +232,9 @@ fn decompress(compression: u8, version: u32, packed: &[u8]) -> Result<Vec<u8>, F
         // Zstandard has no maximum compression ratio, so memory is only allocated for bytes that
         // are actually decompressed.
         let len = check_len(len, u64::MAX)?;
-        let decoder = ruzstd::decoding::StreamingDecoder::new(cursor.rest());
+        let decoder = zstd::Decoder::with_buffer(cursor.rest());
         let decoder = decoder.map_err(|error| invalid(error.to_string()))?;
-        let mut decoder = decoder.take(len as u64 + 1);
+        let mut decoder = decoder.single_frame().take(len as u64 + 1);
         decoder.read_to_end(&mut bytes).map_err(|error| invalid(error.to_string()))?;
     } else {
         bytes.resize(check_len(len, RATIO_MAX)?, 0);

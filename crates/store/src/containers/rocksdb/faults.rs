@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::api::StoreError;
 use crate::containers::rocksdb::files::{Files, LogDir};
 use crate::containers::rocksdb::logs::Log;
 use crate::containers::rocksdb::manifest::{Family, Manifest};
@@ -12,10 +12,10 @@ use crate::containers::rocksdb::records::{Ending, Stop};
 use crate::containers::rocksdb::table::Table;
 use raftlog_model::Finding;
 use raftlog_model::remedy::Precaution;
-use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
+use raftlog_model::{Code, FaultKind, Place, Severity};
 
 /// The faults of the logs, and whether RocksDB refuses to open the database because of them.
-pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool) {
+pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Finding>, bool) {
     // `last_read` is the damaged log at which RocksDB stops reading.
     let (mut faults, mut last_read) = (Vec::new(), None);
     for (at, log) in logs.iter().enumerate() {
@@ -35,7 +35,7 @@ pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool
             Code::TORN_WRITE => stop.kind.clone(),
             _ => describe_damage(stop),
         };
-        faults.push(Fault::new(code, kind).at(stop.place.clone()));
+        faults.push(Finding::new(code, kind).at(stop.place.clone()));
         last_read = last_read.or((!is_resumed).then_some((log.number, stop.place.clone())));
     }
     let Some((number, place)) = last_read else { return (faults, false) };
@@ -48,18 +48,18 @@ pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool
             family.name.escape_debug()
         );
         let expected = "no table that is newer than a damaged log".to_owned();
-        faults.push(Fault::new(Code::DAMAGE, FaultKind::Rule { expected, found }).at(place));
+        faults.push(Finding::new(Code::DAMAGE, FaultKind::Rule { expected, found }).at(place));
     }
     (faults, ahead.is_some())
 }
 
 /// A fault of a database as a finding. What RocksDB would drop in silence is lost at its next start.
-pub fn finding_of(fault: &Fault) -> Finding {
+pub fn finding_of(fault: &Finding) -> Finding {
     let is_in_log =
         fault.place.as_ref().is_some_and(|it| it.file.extension().is_some_and(|end| end == "log"));
     let is_dropped =
-        is_in_log && fault.code == Code::DAMAGE && matches!(fault.kind, FaultKind::Broken { .. });
-    Finding::from(fault.clone()).with_precaution(is_dropped.then_some(Precaution::CopyFirst))
+        is_in_log && fault.code == Code::DAMAGE && matches!(fault.facts, FaultKind::Broken { .. });
+    fault.clone().with_precaution(is_dropped.then_some(Precaution::CopyFirst))
 }
 
 /// Describes damage to a log and how RocksDB reacts to it.
@@ -76,7 +76,7 @@ fn describe_damage(stop: &Stop) -> FaultKind {
 
 /// The faults for logs that the MANIFEST records as synced, and that are missing or shorter now.
 /// RocksDB refuses to open such a database.
-pub(super) fn synced_log_faults(manifest: &Manifest, files: &Files) -> Vec<Fault> {
+pub(super) fn synced_log_faults(manifest: &Manifest, files: &Files) -> Vec<Finding> {
     let fault = |(number, synced_bytes): (&u64, &u64)| {
         let usual = || files.dir.join(format!("{number:06}.log"));
         let path = files.logs.get(number).cloned().unwrap_or_else(usual);
@@ -93,7 +93,7 @@ pub(super) fn synced_log_faults(manifest: &Manifest, files: &Files) -> Vec<Fault
         let (expected, found) = (format!("{synced_bytes} bytes"), Some(is));
         let place =
             Place { file: Arc::from(path), offset_bytes: size_bytes.unwrap_or(0), len_bytes: 0 };
-        Some(fault_with_expected(Code::MISSING_FILES, message, expected, found).at(place))
+        Some(Finding::expecting(Code::MISSING_FILES, message, expected, found).at(place))
     };
     manifest.synced_logs.sizes.iter().filter_map(fault).collect()
 }
@@ -114,7 +114,7 @@ pub(super) fn missing_writes_fault(
     logs: &[Log],
     manifest: &Manifest,
     logged: Logged,
-) -> Option<Fault> {
+) -> Option<Finding> {
     let mut previous = manifest.sequence;
     for log in logs {
         let Some((first, last)) = log.sequences else { continue };
@@ -125,7 +125,7 @@ pub(super) fn missing_writes_fault(
                 let found = "this application also writes without the write-ahead log \
                     (disableWAL), so raftlog cannot determine whether an earlier log file is \
                     missing";
-                return Some(fault_with_message(Code::UNCHECKED, found).at(place));
+                return Some(Finding::note(Code::UNCHECKED, found).at(place));
             }
             let (or, severity) = match logged {
                 Logged::Always => ("", Severity::Error),
@@ -139,7 +139,7 @@ pub(super) fn missing_writes_fault(
                  earlier log file is missing, or the MANIFEST is older than the tables{or}"
             );
             let (expected, found) = (expected.to_string(), Some(first.to_string()));
-            let fault = fault_with_expected(Code::MISSING_FILES, message, expected, found);
+            let fault = Finding::expecting(Code::MISSING_FILES, message, expected, found);
             return Some(fault.at(place).as_severity(severity));
         }
         previous = previous.max(last);
@@ -148,7 +148,7 @@ pub(super) fn missing_writes_fault(
 }
 
 /// The fault for a database without a write-ahead log. RocksDB always keeps one.
-pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
+pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Finding {
     let has_tables = manifest.families.values().any(|family| !family.tables.is_empty());
     let named_dir = files.log_dir.as_ref().filter(|dir| !matches!(dir, LogDir::Used(_)));
     let found = match (named_dir, has_tables) {
@@ -177,7 +177,7 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
     let severity =
         if has_tables && named_dir.is_none() { Severity::Warning } else { Severity::Error };
     let place = Place { file: Arc::clone(&manifest.path), offset_bytes: 0, len_bytes: 0 };
-    Fault::new(Code::MISSING_FILES, FaultKind::Rule { expected, found })
+    Finding::new(Code::MISSING_FILES, FaultKind::Rule { expected, found })
         .as_severity(severity)
         .at(place)
 }
@@ -185,7 +185,7 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
 /// The warning for a database in `dir` whose logs were read from `log_dir`. If only `dir` is
 /// copied, the OPTIONS file of the copy still points to the logs of the original. The copy then
 /// looks complete, but only as long as those logs exist.
-pub(super) fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
+pub(super) fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Finding {
     let found = format!(
         "the newest entries are not in {}: raftlog read the write-ahead logs in {}, which the \
          OPTIONS file specifies, and cannot check that they belong to this database.\nA copy or \
@@ -194,16 +194,16 @@ pub(super) fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
         log_dir.display()
     );
     let place = Place { file: Arc::from(log_dir), offset_bytes: 0, len_bytes: 0 };
-    fault_with_message(Code::UNCHECKED, found).at(place).as_severity(Severity::Warning)
+    Finding::note(Code::UNCHECKED, found).at(place).as_severity(Severity::Warning)
 }
 
 /// The fault for a table whose size differs from the one in the MANIFEST. RocksDB refuses to open
 /// such a database.
-pub(super) fn size_fault(table: &Table) -> Option<Fault> {
+pub(super) fn size_fault(table: &Table) -> Option<Finding> {
     let (expected, found) = (table.file.size_bytes, table.size_bytes);
     let kind = FaultKind::Count { what: "bytes of a table", expected, found };
     let place = Place { file: Arc::from(&*table.path), offset_bytes: 0, len_bytes: found };
-    (expected != found).then(|| Fault::new(Code::DAMAGED_DATABASE, kind).at(place))
+    (expected != found).then(|| Finding::new(Code::DAMAGED_DATABASE, kind).at(place))
 }
 
 pub(super) fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {
@@ -214,9 +214,10 @@ pub(super) fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {
             family.name.escape_debug(),
             family.comparator.as_deref().unwrap_or_default().escape_debug()
         ),
-        way_out: "raftlog reads only databases whose keys are sorted bytewise. Read this database \
+        next_step:
+            "raftlog reads only databases whose keys are sorted bytewise. Read this database \
             with the application that wrote it"
-            .to_owned(),
+                .to_owned(),
     }
 }
 
@@ -225,8 +226,9 @@ pub(super) fn unsupported_blob_files(dir: &Path, family: &Family) -> StoreError 
     StoreError::Unsupported {
         path: dir.to_owned(),
         what: format!("the column family {name} keeps values in blob files"),
-        way_out: "raftlog does not read blob files. Read this database with the application that \
+        next_step:
+            "raftlog does not read blob files. Read this database with the application that \
             wrote it"
-            .to_owned(),
+                .to_owned(),
     }
 }

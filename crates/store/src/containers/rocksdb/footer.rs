@@ -7,7 +7,7 @@ use crate::containers::rocksdb::block::{BlockFormat, Handle, TRAILER_BYTES};
 use crate::containers::rocksdb::checksum::Checksum;
 use crate::io::window::Source;
 use raftlog_model::bytes::{Cursor, u32_at};
-use raftlog_model::{Code, Fault, FaultKind, IoError};
+use raftlog_model::{Code, FaultKind, Finding, IoError};
 
 const FOOTER_BYTES: usize = 53;
 const MAGIC: u64 = 0x88e2_41b7_85f4_cff7;
@@ -48,11 +48,11 @@ impl Footer {
             return Err(StoreError::Unsupported {
                 path: source.path.to_path_buf(),
                 what: format!("this table is a {name}; raftlog reads only block-based tables"),
-                way_out: "read this database with the application that wrote it".to_owned(),
+                next_step: "read this database with the application that wrote it".to_owned(),
             });
         }
         let wrong =
-            |kind| StoreError::from(Fault::new(Code::DAMAGED_DATABASE, kind).at(place.clone()));
+            |kind| StoreError::from(Finding::new(Code::DAMAGED_DATABASE, kind).at(place.clone()));
         let (format, mut rest) = check(bytes, magic, at).map_err(wrong)?;
         if format.version > VERSION_MAX {
             let (what, found) = ("table format version", format.version.to_string());

@@ -13,7 +13,7 @@ use crate::containers::rocksdb::table::split_key;
 use crate::io::files::bytes_at;
 use crate::io::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong};
-use raftlog_model::{Code, Fault, FaultKind, Place};
+use raftlog_model::{Code, FaultKind, Finding, Place};
 use raftlog_vfs::Fs;
 
 /// The file that names the MANIFEST.
@@ -84,7 +84,7 @@ pub struct Manifest {
     pub sequence: u64,
     /// Names of all column families in the MANIFEST, including dropped ones.
     pub names: BTreeSet<String>,
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     pub size_bytes: u64,
 }
 
@@ -173,7 +173,7 @@ pub fn current(fs: &dyn Fs, dir: &Path) -> Result<PathBuf, StoreError> {
         |len: usize| Place { file: Arc::from(&*path), offset_bytes: 0, len_bytes: len as u64 };
     let Some(bytes) = bytes_at(fs, &path, 0, CURRENT_BYTES_MAX)? else {
         let kind = FaultKind::Missing { what: "file", name: CURRENT.to_owned() };
-        return Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place(0)).into());
+        return Err(Finding::new(Code::DAMAGED_DATABASE, kind).at(place(0)).into());
     };
     let name = std::str::from_utf8(&bytes).ok().and_then(|text| text.strip_suffix('\n'));
     let is_name = |name: &&str| {
@@ -190,7 +190,7 @@ pub fn current(fs: &dyn Fs, dir: &Path) -> Result<PathBuf, StoreError> {
             };
             let expected = "MANIFEST-, a number and a newline".to_owned();
             let kind = FaultKind::Field { what: CURRENT, expected, found };
-            Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place(bytes.len())).into())
+            Err(Finding::new(Code::DAMAGED_DATABASE, kind).at(place(bytes.len())).into())
         }
     }
 }
@@ -206,7 +206,7 @@ pub fn read(fs: &dyn Fs, path: &Path) -> Result<Manifest, StoreError> {
             let name = path.file_name().unwrap_or_default().display().to_string();
             let kind = FaultKind::Missing { what: "file", name };
             let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
-            return Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place).into());
+            return Err(Finding::new(Code::DAMAGED_DATABASE, kind).at(place).into());
         }
         opened => opened?,
     };
@@ -235,17 +235,17 @@ pub fn read(fs: &dyn Fs, path: &Path) -> Result<Manifest, StoreError> {
     }
     match records.into_ending() {
         Ending::Damaged(stop) => {
-            return Err(Fault::new(Code::DAMAGED_DATABASE, stop.kind).at(stop.place).into());
+            return Err(Finding::new(Code::DAMAGED_DATABASE, stop.kind).at(stop.place).into());
         }
         Ending::Torn(stop) => {
-            manifest.faults.push(Fault::new(Code::TORN_WRITE, stop.kind).at(stop.place));
+            manifest.faults.push(Finding::new(Code::TORN_WRITE, stop.kind).at(stop.place));
         }
         Ending::Whole => {}
     }
     // RocksDB refuses a MANIFEST without this field.
     if !has_next_file {
         let kind = FaultKind::Missing { what: "field", name: "next file".to_owned() };
-        return Err(Fault::new(Code::DAMAGED_DATABASE, kind)
+        return Err(Finding::new(Code::DAMAGED_DATABASE, kind)
             .at(source.place(0, source.size_bytes))
             .into());
     }

@@ -45,7 +45,7 @@ use self::row::LostRange;
 use self::table::Table;
 use crate::api::{StoreError, StoreFile};
 use crate::containers::tikv_encryption::Encrypted;
-use raftlog_model::{Code, Fault, FaultKind, Order, Place};
+use raftlog_model::{Code, FaultKind, Finding, Place};
 use raftlog_vfs::Fs;
 
 pub use self::faults::{Logged, finding_of};
@@ -62,7 +62,7 @@ pub struct Database {
     /// The requested column families, by name.
     families: BTreeMap<String, OpenFamily>,
     logs: Vec<Log>,
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     /// Whether RocksDB would refuse to open the database.
     is_refused: bool,
     files: Files,
@@ -82,7 +82,7 @@ struct OpenFamily {
 
 /// Reads the MANIFEST. If it is damaged, its contents are rebuilt from other files, and the faults
 /// report this.
-fn read_manifest(fs: &dyn Fs, files: &Files) -> Result<(Manifest, Vec<Fault>), StoreError> {
+fn read_manifest(fs: &dyn Fs, files: &Files) -> Result<(Manifest, Vec<Finding>), StoreError> {
     let stored = files.live.iter().filter(|file| file.size_bytes > 0);
     Encrypted::beside(fs, &files.dir).refuse(stored.map(|file| file.path.as_path()))?;
     let read = manifest::current(fs, &files.dir).and_then(|path| manifest::read(fs, &path));
@@ -103,7 +103,7 @@ fn check_families(fs: &dyn Fs, files: &Files, manifest: Manifest) -> Result<Mani
     let kind = FaultKind::Missing { what: "column family", name: name.escape_debug().to_string() };
     let place =
         Place { file: Arc::clone(&manifest.path), offset_bytes: manifest.size_bytes, len_bytes: 0 };
-    Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place).into())
+    Err(Finding::new(Code::DAMAGED_DATABASE, kind).at(place).into())
 }
 
 impl Database {
@@ -194,7 +194,7 @@ impl Database {
                         deletions.extend(found);
                     }
                     Err(StoreError::Fault(fault)) => {
-                        is_refused |= matches!(fault.kind, FaultKind::Missing { .. });
+                        is_refused |= matches!(fault.facts, FaultKind::Missing { .. });
                         faults.push((*fault).clone());
                         let (first, last) = (file.smallest.clone(), file.largest.clone());
                         open.lost_ranges.push(LostRange {
@@ -216,7 +216,7 @@ impl Database {
             if !is_supported {
                 continue;
             }
-            open.tables.order_by(|a, b| {
+            open.tables.sort_by(|a, b| {
                 let order = |table: &Table| (table.file.level, table.file.smallest.clone());
                 order(a).cmp(&order(b))
             });
@@ -235,12 +235,12 @@ impl Database {
     }
 
     /// The faults found while opening. Table blocks are only checked by [`Database::check`].
-    pub fn faults(&self) -> &[Fault] {
+    pub fn faults(&self) -> &[Finding] {
         &self.faults
     }
 
     /// The fault for writes that neither the tables nor the logs have, if there are any.
-    pub fn missing_writes(&self, logged: Logged) -> Option<Fault> {
+    pub fn missing_writes(&self, logged: Logged) -> Option<Finding> {
         missing_writes_fault(&self.logs, &self.manifest, logged)
     }
 
@@ -305,7 +305,7 @@ impl Database {
     pub fn check(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<(Vec<Fault>, u64, u64), StoreError> {
+    ) -> Result<(Vec<Finding>, u64, u64), StoreError> {
         let (mut faults, mut blocks) = (Vec::new(), 0u64);
         let mut bytes = self.manifest.size_bytes;
         bytes = self.logs.iter().fold(bytes, |sum, log| sum.saturating_add(log.used_bytes));
@@ -360,7 +360,7 @@ fn open_table(
             };
             let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
             let kind = FaultKind::Missing { what: "table", name };
-            Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place).into())
+            Err(Finding::new(Code::DAMAGED_DATABASE, kind).at(place).into())
         }
         opened => opened,
     }

@@ -9,7 +9,7 @@ use crate::containers::rocksdb::files::Files;
 use crate::containers::rocksdb::manifest::{self, Family, Manifest, SyncedLogs, TableFile};
 use crate::containers::rocksdb::read_logs;
 use crate::containers::rocksdb::table::Table;
-use raftlog_model::{Code, Fault};
+use raftlog_model::{Code, Finding};
 use raftlog_vfs::Fs;
 
 /// A key greater than any key in a Raft log.
@@ -24,8 +24,8 @@ const KEY_MAX: [u8; 64] = [0xff; 64];
 pub fn rebuild(
     fs: &dyn Fs,
     files: &Files,
-    fault: Box<Fault>,
-) -> Result<(Manifest, Vec<Fault>), StoreError> {
+    fault: Box<Finding>,
+) -> Result<(Manifest, Vec<Finding>), StoreError> {
     let newest = files.manifests.last_key_value().map(|(_, path)| path);
     let is_damaged =
         |path: &std::path::Path| fault.place.as_ref().is_some_and(|place| *place.file == *path);
@@ -149,10 +149,10 @@ fn number_families(
     Ok((found, guessed))
 }
 
-fn replacement_note(fault: &Fault, found: String) -> Fault {
+fn replacement_note(fault: &Finding, found: String) -> Finding {
     let found =
         format!("RocksDB does not start on this database, or loses rows when it does; {found}");
-    let note = crate::api::fault_with_message(Code::REFUSED_DATA, found);
+    let note = Finding::note(Code::REFUSED_DATA, found);
     match &fault.place {
         Some(place) => note.at(place.clone()),
         None => note,

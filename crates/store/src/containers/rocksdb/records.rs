@@ -349,7 +349,8 @@ fn compressed(path: &Path) -> StoreError {
     StoreError::Unsupported {
         path: path.to_owned(),
         what: "a compressed RocksDB write-ahead log".to_owned(),
-        way_out: "open the database once in its application with wal_compression off, and flush it"
-            .to_owned(),
+        next_step:
+            "open the database once in its application with wal_compression off, and flush it"
+                .to_owned(),
     }
 }

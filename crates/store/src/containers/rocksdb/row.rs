@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::api::StoreError;
 use crate::api::not_understood::not_understood;
 use crate::containers::rocksdb::batch::Kind;
-use raftlog_model::{Fault, FaultKind, Place, SharedBytes};
+use raftlog_model::{FaultKind, Finding, Place, SharedBytes};
 
 /// A version of a row. The version with the highest sequence number is live.
 #[derive(Clone, Debug)]
@@ -50,7 +50,7 @@ pub struct LostRange {
     pub first: Vec<u8>,
     pub last: Vec<u8>,
     pub sequence: u64,
-    pub fault: Box<Fault>,
+    pub fault: Box<Finding>,
 }
 
 /// An item yielded while iterating in key order: a row version or a lost range.
@@ -75,11 +75,11 @@ pub struct Row {
 
 impl Row {
     /// The error for a row that does not decode. `fault` is what that means without a checksum.
-    pub fn undecodable(&self, fault: Fault) -> StoreError {
-        match fault.kind {
+    pub fn undecodable(&self, fault: Finding) -> StoreError {
+        match fault.facts {
             // The row's own checksum is wrong, so it was damaged before RocksDB got it.
             FaultKind::Checksum { .. } => fault.into(),
-            _ if self.is_checked => not_understood(&self.place, &fault.kind),
+            _ if self.is_checked => not_understood(&self.place, &fault.facts),
             _ => fault.into(),
         }
     }

@@ -14,7 +14,7 @@ use crate::containers::rocksdb::ranges::Deletion;
 use crate::containers::rocksdb::row::{Found, LostRange, StoredValue, Version};
 use crate::io::window::Source;
 use raftlog_model::bytes::{Cursor, Overlong, u32_at, u64_at};
-use raftlog_model::{Fault, FaultKind, Place};
+use raftlog_model::{FaultKind, Finding, Place};
 use raftlog_vfs::Fs;
 
 /// An opened table.
@@ -182,7 +182,7 @@ impl Table {
     pub fn check(
         &self,
         fs: &dyn Fs,
-        faults: &mut Vec<Fault>,
+        faults: &mut Vec<Finding>,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<(u64, ControlFlow<()>), StoreError> {
         let mut rows = TableRows::new(fs, self, &[])?;

@@ -3,13 +3,13 @@
 
 use std::ops::Range;
 
-use crate::api::{EntryBatch, FileBytes, Located, StoreError, fault_with_message};
+use crate::api::{EntryBatch, FileBytes, Located, StoreError};
 use crate::codec::{INDEX_USUAL_MIN, ValueCodec, decode_in, entry_faults};
 use crate::containers::bolt::{Element, Leaf, PageId, Pages, Root, Visit, Walk, buckets_including};
 use crate::containers::btree::{CheckedEntries, HEAD_RUNS_MAX};
 use crate::formats::boltdb::LOGS;
 use raftlog_model::{
-    Code, EntryKind, EntryRanges, Fault, FaultKind, GroupId, IndexRange, LogIndex, Severity,
+    Code, EntryKind, EntryRanges, FaultKind, Finding, GroupId, IndexRange, LogIndex, Severity,
 };
 
 /// The only Raft group in a raft-boltdb file.
@@ -88,7 +88,7 @@ impl<'p> EntryWalk<'p> {
                         return None;
                     }
                     let fault = damaged.fault.in_group(&GROUP);
-                    return Some(Err(Fault { index: first.or(fault.index), ..fault }.into()));
+                    return Some(Err(Finding { index: first.or(fault.index), ..fault }.into()));
                 }
                 Err(error) => {
                     self.is_done = true;
@@ -134,7 +134,7 @@ pub(super) fn entry_at(
     // R120: entry stored under a wrong index.
     let no_entry = |what, expected: &str, found: String| {
         let kind = FaultKind::Field { what, expected: expected.to_owned(), found };
-        Err(Fault::new(Code::WRONG_INDEX, kind).at(place.clone()).in_group(&GROUP).into())
+        Err(Finding::new(Code::WRONG_INDEX, kind).at(place.clone()).in_group(&GROUP).into())
     };
     let Some(index) = index else {
         let found = format!("{} bytes", element.key.len());
@@ -150,7 +150,7 @@ pub(super) fn entry_at(
             Ok(Located { entry: decoded.entry, place: Some(place), faults })
         }
         // R122: entry that cannot be decoded.
-        Err(kind) => Err(Fault::new(Code::UNDECODABLE, kind)
+        Err(kind) => Err(Finding::new(Code::UNDECODABLE, kind)
             .at(place)
             .in_group(&GROUP)
             .at_index(index)
@@ -176,7 +176,7 @@ pub fn check_leaf(pages: &Pages, leaf: &Leaf, mut checked: CheckedEntries<'_>) -
 /// bytes right before and after these sectors are not zero. In an undamaged entry, a run of zeros
 /// hardly ever begins and ends exactly on sector boundaries. BoltDB has no checksums, so nothing
 /// proves the damage.
-pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
+pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Finding> {
     let entry = |element: Element| {
         let offset = leaf.offset_bytes.saturating_add(element.value.start as u64);
         let zeros = zeroed_sectors_in(leaf.slice(&element.value), offset)?;
@@ -186,11 +186,11 @@ pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
             zeros.len()
         );
         let place = pages.place(offset.saturating_add(zeros.start as u64), zeros.len() as u64);
-        let fault = fault_with_message(Code::DAMAGED_DATABASE, found)
+        let fault = Finding::note(Code::DAMAGED_DATABASE, found)
             .as_severity(Severity::Info)
             .at(place)
             .in_group(&GROUP);
-        Some(Fault { index: index_of(leaf.slice(&element.key)), ..fault })
+        Some(Finding { index: index_of(leaf.slice(&element.key)), ..fault })
     };
     leaf.elements().filter_map(entry).collect()
 }

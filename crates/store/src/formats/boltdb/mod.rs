@@ -18,11 +18,10 @@ use crate::containers::bolt::Bucket;
 
 pub(crate) use driver::{BoltDbDriver, has_buckets};
 pub(crate) use entries::has_command_from;
-pub use read::BoltDbStore;
-pub(crate) use read::read_stable;
-pub use salvage::BoltDbSalvage;
+pub(crate) use read::{BoltDbStore, read_stable};
+pub(crate) use salvage::BoltDbSalvage;
 pub(crate) use salvage::correct::has_only_long_value;
-pub use write::BoltDbSink;
+pub(crate) use write::BoltDbSink;
 
 /// The bucket that holds the entries.
 const LOGS: &[u8] = b"logs";
@@ -45,7 +44,7 @@ fn has_similar_bucket(list: &[Bucket], name: &[u8]) -> bool {
 }
 
 /// What a raft-boltdb file can hold.
-pub static PROFILE: Profile = Profile {
+pub(crate) static PROFILE: Profile = Profile {
     format: Format::BoltDb,
     schema: "raft-boltdb",
     holds: Holds {

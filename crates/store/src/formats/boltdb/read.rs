@@ -9,9 +9,9 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use crate::api::{
-    BatchListener, Batches, Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level,
-    Located, LogSource, Profile, Record, RecordScan, Space, Store, StoreError, StoreFile,
-    fault_with_message, io_error, reject_named_group,
+    BatchListener, Batches, Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located,
+    LogSource, Profile, Record, RecordScan, Space, Store, StoreError, StoreFile, io_error,
+    reject_named_group,
 };
 use crate::codec::{hard_state, integer_fault, stable_value};
 use crate::containers::bolt::{
@@ -28,7 +28,7 @@ use crate::io::handover::hand_over;
 use crate::salvage::CorrectedView;
 use raftlog_model::remedy::{Remedy, RepairEffect};
 use raftlog_model::{
-    ByteOrder, Code, Fault, FaultKind, GroupId, HeadRun, IndexRange, KnownFaults, LogIndex,
+    ByteOrder, Code, FaultKind, Finding, GroupId, HeadRun, IndexRange, KnownFindings, LogIndex,
     LogState, Severity, StableMap,
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
@@ -37,7 +37,7 @@ use raftlog_vfs::{Fs, Held, OpenMode};
 const ZEROED_MAX: usize = 1_000;
 
 /// A BoltDB file that is open for reading.
-pub struct BoltDbStore {
+pub(crate) struct BoltDbStore {
     pages: Pages,
     metas: Metas,
     logs: Root,
@@ -45,7 +45,7 @@ pub struct BoltDbStore {
     /// Buckets that do not belong to the log.
     others: Vec<Bucket>,
     /// The faults found while opening.
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     files: [StoreFile; 1],
     /// The result of checking all pages, which can be cached because a locked file cannot change.
     /// With it are the heads of all entries (their metadata without payloads). The heads are `None`
@@ -61,7 +61,7 @@ impl BoltDbStore {
     /// # Errors
     /// `NotFound` for an empty file or a file without the buckets of raft-boltdb, `Fault` (R119)
     /// for damage that leaves nothing to read.
-    pub fn open(
+    pub(crate) fn open(
         fs: &dyn Fs,
         path: &Path,
         lock: Option<Box<dyn Held>>,
@@ -124,7 +124,7 @@ impl BoltDbStore {
             };
             // R123 reports that an older commit is used. Append the loss to its message.
             for fault in faults.iter_mut().filter(|fault| fault.code == Code::OLDER_COMMIT) {
-                if let FaultKind::Rule { found, .. } = &mut fault.kind {
+                if let FaultKind::Rule { found, .. } = &mut fault.facts {
                     found.push_str(&loss);
                 }
             }
@@ -150,7 +150,7 @@ impl BoltDbStore {
         store.faults.extend(mended.places().iter().map(|place| {
             let found = "one byte of a meta page is wrong.\nIts checksum identifies the correct \
                 value, so the newest entries are used; a server would use the previous commit";
-            fault_with_message(Code::OLDER_COMMIT, found).at(place.clone())
+            Finding::note(Code::OLDER_COMMIT, found).at(place.clone())
         }));
         Ok(store)
     }
@@ -178,7 +178,7 @@ impl BoltDbStore {
     }
 
     /// Which commit is read, and where its freelist is.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let meta = &self.metas.used;
         let freelist = match meta.freelist {
             Some(page) => format!("freelist at page {page}"),
@@ -190,23 +190,44 @@ impl BoltDbStore {
         )]
     }
 
-    /// Implements [`Store::check`] and, with a `listener`, [`Store::examine_with_entries`].
+    /// Adds the remedy that only this reader knows.
+    fn with_remedy(&self, fault: Finding) -> Finding {
+        let remedy = match (fault.code, fault.severity, fault.index) {
+            (Code::OLDER_COMMIT, ..) => self
+                .metas
+                .ignored_transaction()
+                .map(RepairEffect::KeepsTransaction)
+                .map(Remedy::Repair),
+            // Zeroed sectors in an entry: the only damage that is a mere suspicion.
+            (Code::DAMAGED_DATABASE, Severity::Info, Some(_)) => Some(Remedy::Compare),
+            (Code::DAMAGED_DATABASE, Severity::Error, None) => {
+                let freelist = self.metas.used.freelist.map(|page| self.pages.page_place(page));
+                (freelist.is_some() && fault.place == freelist)
+                    .then_some(Remedy::Repair(RepairEffect::RenewsFreelist))
+            }
+            _ => None,
+        };
+        fault.with_remedy(remedy)
+    }
+
+    /// Implements [`Store::check`] and, with a `listener`, [`Store::check_with_entries`].
     fn check_with(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
         listener: Option<&mut BatchListener<'_>>,
     ) -> Result<Checked, StoreError> {
-        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
+        let mut checked = Checked { findings: self.opening_findings(), ..Checked::default() };
         let Some(found) = self.survey(progress, listener)? else { return Ok(checked) };
-        let known = KnownFaults::of(&self.faults);
-        let is_new = |fault: &&Fault| !known.has(fault);
-        checked.faults.extend(found.faults.iter().filter(is_new).cloned());
+        let known = KnownFindings::of(&self.faults);
+        let is_new = |fault: &&Finding| !known.has(fault);
+        let new = found.faults.iter().filter(is_new).cloned();
+        checked.findings.extend(new.map(|fault| self.with_remedy(fault)));
         if found.unreported_faults > 0 {
             let found = format!("{} more errors in the page structure", found.unreported_faults);
             let all = self.pages.place(0, self.pages.size_bytes());
             checked
-                .faults
-                .push(Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(all));
+                .findings
+                .push(Finding::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(all));
         }
         checked.checked_bytes = found.used_bytes;
         checked.counts = vec![
@@ -281,7 +302,7 @@ pub(crate) fn read_stable(
     pages: &Pages,
     conf: &Root,
     order: ByteOrder,
-) -> Result<(StableMap, Vec<Fault>), StoreError> {
+) -> Result<(StableMap, Vec<Finding>), StoreError> {
     let (mut stable, mut faults) = (StableMap::new(), Vec::new());
     let mut walk = Walk::new(pages, conf.clone());
     while let Some(visit) = walk.step() {
@@ -303,7 +324,9 @@ pub(crate) fn read_stable(
                     found: format!("a bucket {}", key.escape_ascii()),
                 };
                 faults.push(
-                    Fault::new(Code::IMPOSSIBLE_STATE, kind).at(place).in_group(&GroupId::Unnamed),
+                    Finding::new(Code::IMPOSSIBLE_STATE, kind)
+                        .at(place)
+                        .in_group(&GroupId::Unnamed),
                 );
                 continue;
             }
@@ -369,24 +392,6 @@ impl RecordScan for BoltDbStore {
 }
 
 impl Store for BoltDbStore {
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        match (fault.code, fault.severity, fault.index) {
-            (Code::OLDER_COMMIT, ..) => self
-                .metas
-                .ignored_transaction()
-                .map(RepairEffect::KeepsTransaction)
-                .map(Remedy::Repair),
-            // Zeroed sectors in an entry: the only damage that is a mere suspicion.
-            (Code::DAMAGED_DATABASE, Severity::Info, Some(_)) => Some(Remedy::Compare),
-            (Code::DAMAGED_DATABASE, Severity::Error, None) => {
-                let freelist = self.metas.used.freelist.map(|page| self.pages.page_place(page));
-                (freelist.is_some() && fault.place == freelist)
-                    .then_some(Remedy::Repair(RepairEffect::RenewsFreelist))
-            }
-            _ => None,
-        }
-    }
-
     fn format(&self) -> Format {
         Format::BoltDb
     }
@@ -395,8 +400,8 @@ impl Store for BoltDbStore {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.faults.iter().cloned().map(|fault| self.with_remedy(fault)).collect()
     }
 
     /// Whether a server has written to the file: its transaction number is higher than that of a
@@ -414,13 +419,12 @@ impl Store for BoltDbStore {
         self.check_with(progress, None)
     }
 
-    fn examine_with_entries(
+    fn check_with_entries(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
         listener: &mut BatchListener<'_>,
-    ) -> Result<Examined, StoreError> {
-        let checked = self.check_with(progress, Some(listener))?;
-        Ok(Examined::of(checked, |fault| self.remedy(fault)))
+    ) -> Result<Checked, StoreError> {
+        self.check_with(progress, Some(listener))
     }
 
     fn space(&self) -> Result<Space, StoreError> {

@@ -33,8 +33,8 @@ use crate::salvage::{
     CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, add_run, is_sound, merged,
 };
 use raftlog_model::{
-    ByteOrder, Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place,
-    Severity, SharedBytes, StableMap,
+    ByteOrder, Code, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+    SharedBytes, StableMap,
 };
 use raftlog_vfs::{Fs, Held, OpenMode};
 
@@ -51,7 +51,7 @@ type LeafPlace = (u64, u64);
 type LeafRun = btree::LeafRun<LeafPlace>;
 
 /// A damaged raft-boltdb file.
-pub struct BoltDbSalvage {
+pub(crate) struct BoltDbSalvage {
     /// All pages of the file, in use or not.
     all_pages: Pages,
     /// The pages of the newest commit, and the root of its log tree.
@@ -81,7 +81,7 @@ struct Commit {
 
 impl BoltDbSalvage {
     /// Opens the file at `path`, which the caller has locked, and searches it for recoverable data.
-    pub fn open(
+    pub(crate) fn open(
         fs: &dyn Fs,
         path: &Path,
         lock: Option<Box<dyn Held>>,
@@ -181,7 +181,7 @@ impl BoltDbSalvage {
         // The report has counted them as saved.
         if (entries.len() as u64) < run.range.count() {
             let found = "entries that were found here cannot be read a second time".to_owned();
-            let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found });
+            let fault = Finding::new(Code::DAMAGED_DATABASE, FaultKind::Note { found });
             return vec![Err(fault.at(pages.place(run.leaf.0, run.leaf.1)).into())];
         }
         entries
@@ -201,7 +201,7 @@ fn commits(
     let mut sound: Vec<_> = sound.filter(|meta| meta.page_bytes == metas.used.page_bytes).collect();
     // Unlike a normal read, this prefers the newest commit even if its meta has no checksum. That
     // commit may hold an acknowledged entry or vote.
-    sound.order_by_key(|meta| std::cmp::Reverse(meta.transaction));
+    sound.sort_by_key(|meta| std::cmp::Reverse(meta.transaction));
     let mut commits = Vec::new();
     for meta in sound {
         let file = fs.open(name, OpenMode::Read).map_err(io_error("open", name))?;
@@ -291,7 +291,7 @@ fn find_unreached(
     let orphans = recovered.add_from_unused_pages(found.orphans, salvaged);
     salvaged.from_orphans += count_entries(&orphans);
     unreached.extend(orphans);
-    unreached.order_by_key(|run| run.range.first());
+    unreached.sort_by_key(|run| run.range.first());
     report_missing(&recovered, salvaged);
     Ok((unreached, count(&recovered)))
 }
@@ -458,10 +458,10 @@ struct SearchResult {
     /// Whether a leaf that the newest commit uses can be read, but not all of its entries.
     has_damaged_entries: bool,
     /// The warnings about sectors of zeros in the entries of `in_use`.
-    zeroed: Vec<Fault>,
+    zeroed: Vec<Finding>,
     /// Reports the first page that was not searched, because too many pages claim the same overflow
     /// pages.
-    not_searched: Option<Fault>,
+    not_searched: Option<Finding>,
 }
 
 impl SearchResult {
@@ -530,7 +530,7 @@ impl SearchResult {
         }
         self.has_damaged_entries |= count_entries(runs) < leaf.elements().count() as u64;
         if self.zeroed.len() < DROPPED_MAX {
-            let is_unreached = |doubt: &Fault| {
+            let is_unreached = |doubt: &Finding| {
                 doubt.index.is_some_and(|index| recovered.known.may_be_missing(index))
             };
             let doubts = zeroed_sectors(pages, leaf).into_iter().filter(is_unreached);
@@ -547,7 +547,7 @@ fn overflow_bytes(pages: &Pages, page: PageId) -> u64 {
     extent.map_or(0, |(_, len)| len.saturating_sub(pages.page_bytes()))
 }
 
-fn not_searched(pages: &Pages, page: PageId) -> Fault {
+fn not_searched(pages: &Pages, page: PageId) -> Finding {
     let found = "too many pages overlap: this page, and perhaps later pages, were not searched \
         for entries";
     pages.page_fault(page, FaultKind::Note { found: found.to_owned() })
@@ -625,7 +625,7 @@ impl Salvage for BoltDbSalvage {
         &self.mended
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &self.salvaged.odd
     }
 

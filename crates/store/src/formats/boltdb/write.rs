@@ -8,7 +8,7 @@ use crate::containers::bolt::{BucketValue, PAGE_BYTES_USUAL, Writer, key_length_
 use crate::formats::boltdb::{CONF, LOGS, PROFILE};
 use crate::target::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_model::{
-    AsEntryRef, ByteOrder, Code, Entry, EntryRef, Fault, FaultKind, GroupId, IoError, LogIndex,
+    AsEntryRef, ByteOrder, Code, Entry, EntryRef, FaultKind, Finding, GroupId, IoError, LogIndex,
     LogState,
 };
 
@@ -16,7 +16,7 @@ use raftlog_model::{
 const MODE: u32 = 0o600;
 
 /// A BoltDB file that is being written.
-pub struct BoltDbSink {
+pub(crate) struct BoltDbSink {
     partial: PartialTarget,
     writer: Writer,
     /// The complete bucket of stable keys (term, vote and others). `None` before the group begins.
@@ -40,7 +40,10 @@ impl From<io::Error> for PutError {
 impl BoltDbSink {
     /// Creates an empty file under the target's temporary name. `page_bytes` is the page size. If
     /// it is missing or not a power of two, the default is used.
-    pub fn create(target: Target, page_bytes: Option<u64>) -> Result<BoltDbSink, StoreError> {
+    pub(crate) fn create(
+        target: Target,
+        page_bytes: Option<u64>,
+    ) -> Result<BoltDbSink, StoreError> {
         let (partial, file) = PartialTarget::file(target)?;
         let (fs, path) = (partial.target().fs(), partial.path());
         let metadata = fs.metadata(path).map_err(io_error("access", path))?;
@@ -89,7 +92,7 @@ impl BoltDbSink {
         put.map_err(|error| match error {
             PutError::Io(error) => self.write_error(error),
             PutError::Entry(kind) => {
-                let fault = Fault::new(Code::UNDECODABLE, kind).at_index(entry.index);
+                let fault = Finding::new(Code::UNDECODABLE, kind).at_index(entry.index);
                 fault.at_term(entry.term).in_group(&GroupId::Unnamed).into()
             }
         })

@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::api::{StoreError, fault_with_expected};
+use crate::api::StoreError;
 use crate::codec::d_engine::{HEAD_BYTES, Head, LENGTH_BYTES, PAYLOAD_BYTES_MAX};
 use crate::io::sparse_index::{
     Builder, EntryReader, FilePosition, Piece, Pieces, StoredEntry, Walk,
@@ -19,9 +19,7 @@ use crate::io::sparse_index::{
 use crate::io::window::{Source, Window};
 use raftlog_model::bytes::first_nonzero;
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{
-    Code, Fault, FaultKind, Finding, IndexRange, LogIndex, Place, Rule, Severity, SharedBytes,
-};
+use raftlog_model::{Code, FaultKind, Finding, IndexRange, LogIndex, Place, Severity, SharedBytes};
 
 /// Maximum number of skipped or replaced entries that are reported.
 const FAULTS_MAX: usize = 100;
@@ -38,7 +36,7 @@ pub struct Log {
     /// Offset at which d-engine stops reading.
     pub end: u64,
     /// Faults that do not belong to a single entry.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Why d-engine stops reading before the end of the file.
     pub stop: Option<Finding>,
 }
@@ -54,7 +52,7 @@ impl Log {
                 let message = "the data here is not a valid d-engine entry.\nIf d-engine cannot \
                     decode it either, d-engine skips it and continues reading";
                 log.add_fault(
-                    fault_with_expected(Code::DAMAGE, message, "an entry", None).at(skipped),
+                    Finding::expecting(Code::DAMAGE, message, "an entry", None).at(skipped),
                 );
                 log.put(pieces.end());
                 continue;
@@ -77,7 +75,7 @@ impl Log {
                 );
                 let expected = "an index above the previous one".to_owned();
                 let fault =
-                    Fault::new(Code::CONFLICTING_ENTRIES, FaultKind::Rule { expected, found });
+                    Finding::new(Code::CONFLICTING_ENTRIES, FaultKind::Rule { expected, found });
                 log.add_fault(fault.at(place).as_severity(Severity::Warning));
             }
             highest = highest.max(index);
@@ -90,7 +88,7 @@ impl Log {
         Ok(log)
     }
 
-    fn add_fault(&mut self, fault: Fault) {
+    fn add_fault(&mut self, fault: Finding) {
         if self.faults.len() < FAULTS_MAX {
             self.faults.push(fault);
         }
@@ -132,7 +130,7 @@ impl Log {
                     "d-engine stops reading at byte {end} and does not see the entries after it, \
                      from {next} on"
                 );
-                Finding::expecting(Rule::DAMAGE, message, format!("entry {missing}"), None)
+                Finding::expecting(Code::DAMAGE, message, format!("entry {missing}"), None)
                     .at_index(LogIndex(missing))
             }
             None if !is_incomplete_write(window, end)? => {
@@ -141,7 +139,7 @@ impl Log {
                      acknowledged entries may be damaged"
                 );
                 let expected = "an entry, or the end of the file";
-                Finding::expecting(Rule::DAMAGE, message, expected, None)
+                Finding::expecting(Code::DAMAGE, message, expected, None)
                     .with_remedy(Remedy::SaveAndStop)
             }
             None => {
@@ -151,7 +149,7 @@ impl Log {
                     size - end
                 );
                 let remedy = Remedy::CutTail(rest.file.to_path_buf(), end);
-                Finding::note(Rule::TORN_WRITE, found).with_remedy(remedy)
+                Finding::note(Code::TORN_WRITE, found).with_remedy(remedy)
             }
         };
         Ok(Some(fault.at(rest)))

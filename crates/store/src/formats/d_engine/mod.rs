@@ -9,11 +9,11 @@ mod log;
 mod read;
 mod remains;
 
-use crate::api::{Format, Holds, Profile, VoteForm, fault_with_message};
-use raftlog_model::{Code, EntryKind, Fault, Severity, Term};
+use crate::api::{Format, Holds, Profile, VoteForm};
+use raftlog_model::{Code, EntryKind, Finding, Severity, Term};
 
 pub(crate) use driver::DEngineDriver;
-pub use read::DEngineStore;
+pub(crate) use read::DEngineStore;
 pub(crate) use remains::{LOG_FOLDER, STATE_FOLDER, has_own_files};
 
 const LOG_FILE: &str = "logs/log.data";
@@ -56,7 +56,7 @@ static PROFILE: Profile = Profile {
 
 /// The fault (R106) for a saved term that is older than `newest`, the newest term in the log. This
 /// happens after a crash.
-pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
+pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Finding {
     let saved = match saved {
         Some(saved) => format!("the saved term is {saved}"),
         None => "no term is saved".to_owned(),
@@ -66,7 +66,7 @@ pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
          shutdown.\nraftlog uses term {newest}. The node's vote is unknown, so the node may vote \
          twice in that term"
     );
-    fault_with_message(Code::LOW_TERM, found).as_severity(Severity::Warning)
+    Finding::note(Code::LOW_TERM, found).as_severity(Severity::Warning)
 }
 
 #[cfg(test)]

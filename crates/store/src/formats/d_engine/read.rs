@@ -5,9 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Entries, Examined, Format, Heads, Level, Located, LocatedHead, LogSource, Profile,
-    Record, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, fault_with_expected,
-    fault_with_message, reject_named_group,
+    Checked, Entries, Format, Heads, Level, Located, LocatedHead, LogSource, Profile, Record,
+    RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, reject_named_group,
 };
 use crate::codec::d_engine::SavedState;
 use crate::codec::raft_hard_state;
@@ -20,9 +19,8 @@ use crate::io::files::bytes_at;
 use crate::io::lock::describe_writers;
 use crate::io::sparse_index::Walk;
 use crate::io::window::Source;
-use raftlog_model::remedy::Remedy;
 use raftlog_model::{
-    Code, Fault, Finding, GroupId, HardState, IndexRange, LogIndex, LogState, Place, StableMap,
+    Code, Finding, GroupId, HardState, IndexRange, LogIndex, LogState, Place, StableMap,
     StableValue, Term,
 };
 use raftlog_vfs::{Fs, Writers, parent_of};
@@ -32,7 +30,7 @@ const STATE_BYTES_MAX: usize = 22;
 
 /// A d-engine store, opened read-only. The format has no lock, so the node may be writing
 /// concurrently.
-pub struct DEngineStore {
+pub(crate) struct DEngineStore {
     source: Source,
     log: Log,
     /// The contents of `hard_state.bin`, if it exists.
@@ -40,8 +38,6 @@ pub struct DEngineStore {
     /// The last index that the node's state machine has applied.
     applied: Option<u64>,
     findings: Vec<Finding>,
-    /// The released view of `findings`.
-    faults: Vec<Fault>,
     files: Vec<StoreFile>,
     /// A message about whether a process may be writing the store.
     writers_note: String,
@@ -75,8 +71,12 @@ impl DEngineStore {
     ///
     /// # Errors
     /// When a file cannot be read. Damage is not an error; it is reported by
-    /// [`Store::opening_faults`] and the entry iterators.
-    pub fn open(fs: &dyn Fs, dir: &Path, writers: &Writers) -> Result<DEngineStore, StoreError> {
+    /// [`Store::opening_findings`] and the entry iterators.
+    pub(crate) fn open(
+        fs: &dyn Fs,
+        dir: &Path,
+        writers: &Writers,
+    ) -> Result<DEngineStore, StoreError> {
         let path = dir.join(LOG_FILE);
         let source = Source::open(fs, &path)?;
         let log = Log::read(&source)?;
@@ -91,20 +91,18 @@ impl DEngineStore {
         let applied = last_applied(fs, dir);
         let needs_no_entries = applied.is_some_and(|applied| is_at_snapshot(fs, dir, applied));
         let applied = applied.map(|(index, _)| index);
-        let (findings, faults) = Default::default();
-        let mut store =
-            DEngineStore { source, log, saved, applied, findings, faults, files, writers_note };
-        let faults = std::mem::take(&mut store.log.faults).into_iter().map(Finding::from);
+        let findings = Vec::new();
+        let mut store = DEngineStore { source, log, saved, applied, findings, files, writers_note };
+        let faults = std::mem::take(&mut store.log.faults).into_iter();
         let lost = store.lost_entries_fault().filter(|_| !needs_no_entries);
-        let of_state = store.state_fault(dir).into_iter().chain(lost).map(Finding::from);
+        let of_state = store.state_fault(dir).into_iter().chain(lost);
         let findings = faults.chain(store.log.stop.take()).chain(of_state);
         store.findings = findings.map(|finding| finding.in_group(&GroupId::Unnamed)).collect();
-        store.faults = store.findings.iter().map(Fault::from).collect();
         Ok(store)
     }
 
     /// Facts about the store, one line each.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         vec![self.writers_note.clone()]
     }
 
@@ -113,7 +111,7 @@ impl DEngineStore {
     }
 
     /// The fault for a saved state that cannot be read or is older than the log.
-    fn state_fault(&self, dir: &Path) -> Option<Fault> {
+    fn state_fault(&self, dir: &Path) -> Option<Finding> {
         let place = |bytes: &Vec<u8>| Place {
             file: Arc::from(dir.join(STATE_FILE)),
             offset_bytes: 0,
@@ -125,7 +123,7 @@ impl DEngineStore {
             (None, Some(bytes)) => {
                 let found = format!("{} bytes", bytes.len());
                 let expected = "9 bytes, or 22 with a vote";
-                fault_with_expected(
+                Finding::expecting(
                     Code::IMPOSSIBLE_STATE,
                     "term and vote cannot be read",
                     expected,
@@ -145,7 +143,7 @@ impl DEngineStore {
 
     /// The fault for a log that ends before the last applied entry. To purge the start of the log,
     /// d-engine empties the file and then rewrites it. A crash in between loses the whole log.
-    fn lost_entries_fault(&self) -> Option<Fault> {
+    fn lost_entries_fault(&self) -> Option<Finding> {
         let last = self.log.entries.bounds().map_or(0, |bounds| bounds.last().0);
         let applied = self.applied.filter(|applied| *applied > last)?;
         let end = if last == 0 { "is empty".to_owned() } else { format!("ends at {last}") };
@@ -154,11 +152,11 @@ impl DEngineStore {
              lost, unless the node has just installed a snapshot that ends at {applied}"
         );
         let expected = format!("entries up to {applied}");
-        Some(fault_with_expected(Code::STATE_MISMATCH, message, expected, Some(last.to_string())))
+        Some(Finding::expecting(Code::STATE_MISMATCH, message, expected, Some(last.to_string())))
     }
 
     /// Notes about data that cannot be verified.
-    fn unverifiable_notes(&self) -> impl Iterator<Item = Fault> {
+    fn unverifiable_notes(&self) -> impl Iterator<Item = Finding> {
         let no_checksums = "this format has no checksums: a changed byte in a payload cannot be \
                             detected";
         let old_state = "term and vote are saved only at a clean shutdown; after a crash they may \
@@ -166,7 +164,7 @@ impl DEngineStore {
         let notes = [no_checksums.to_owned(), old_state.to_owned(), self.writers_note.clone()];
         notes
             .into_iter()
-            .map(|found| fault_with_message(Code::UNCHECKED, found).in_group(&GroupId::Unnamed))
+            .map(|found| Finding::note(Code::UNCHECKED, found).in_group(&GroupId::Unnamed))
     }
 
     fn walk(
@@ -180,7 +178,7 @@ impl DEngineStore {
 
     /// Returns a fault if a crash interrupted the write of the entry at `place`, and later entries
     /// were then written where the rest of its payload belonged.
-    fn entry_faults(&self, place: Option<&Place>, index: LogIndex) -> Vec<Fault> {
+    fn entry_faults(&self, place: Option<&Place>, index: LogIndex) -> Vec<Finding> {
         let is_overwritten =
             |place: &&Place| self.log.torn_entry_offsets.contains(&place.offset_bytes);
         let fault = |place: &Place| {
@@ -189,7 +187,7 @@ impl DEngineStore {
                  it.\nIts contents are wrong, and the later entries are lost"
             );
             let fault =
-                fault_with_expected(Code::DAMAGE, message, "one entry", None).at(place.clone());
+                Finding::expecting(Code::DAMAGE, message, "one entry", None).at(place.clone());
             fault.at_index(index).in_group(&GroupId::Unnamed)
         };
         place.filter(is_overwritten).map(fault).into_iter().collect()
@@ -264,7 +262,7 @@ impl RecordScan for DEngineStore {
         let unread_bytes = self.source.size_bytes - self.log.end;
         if unread_bytes > 0 {
             // R114 means that the unread bytes are only an incomplete write.
-            let is_damaged = !self.faults.iter().any(|fault| fault.code == Code::TORN_WRITE);
+            let is_damaged = !self.findings.iter().any(|fault| fault.code == Code::TORN_WRITE);
             let status = if is_damaged { RecordStatus::Damaged } else { RecordStatus::Torn };
             let place = self.source.place(self.log.end, unread_bytes);
             let _nothing_left_to_stop = visit(Record { status, ..Record::new(place, "torn tail") });
@@ -274,10 +272,6 @@ impl RecordScan for DEngineStore {
 }
 
 impl Store for DEngineStore {
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        Finding::remedy_among(&self.findings, fault)
-    }
-
     fn format(&self) -> Format {
         Format::DEngine
     }
@@ -286,35 +280,23 @@ impl Store for DEngineStore {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
-    }
-
     fn opening_findings(&self) -> Vec<Finding> {
         self.findings.clone()
     }
 
-    fn check(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
-        self.examine(level, progress).map(Checked::from)
-    }
-
     /// The level makes no difference, because every entry was already read when the store was
     /// opened.
-    fn examine(
+    fn check(
         &self,
         _level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
+    ) -> Result<Checked, StoreError> {
         let _nothing_left_to_stop = progress(self.source.size_bytes);
         // R114 means that the last write is incomplete.
-        let is_torn = self.faults.iter().any(|fault| fault.code == Code::TORN_WRITE);
+        let is_torn = self.findings.iter().any(|fault| fault.code == Code::TORN_WRITE);
         let torn_bytes = if is_torn { self.source.size_bytes - self.log.end } else { 0 };
-        let notes = self.unverifiable_notes().map(Finding::from);
-        Ok(Examined {
+        let notes = self.unverifiable_notes();
+        Ok(Checked {
             state: None,
             findings: self.findings.iter().cloned().chain(notes).collect(),
             checked_bytes: self.log.end,

@@ -61,7 +61,7 @@ fn read(log: &[u8], saved: Option<&[u8]>) -> Contents {
     assert!(evidence.is_some(), "recognised");
     let store = DEngineStore::open(&OsFs, dir.path(), &Writers::Unknown).unwrap();
     let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(())).unwrap();
-    let mut faults: Vec<_> = checked.faults;
+    let mut faults: Vec<_> = checked.findings;
     let mut indexes = Vec::new();
     for located in store.entries(&GroupId::Unnamed, IndexRange::ALL).unwrap() {
         let located = located.unwrap();
@@ -132,7 +132,7 @@ fn a_log_that_ends_before_the_last_applied_entry_is_reported() {
     for (last, codes) in [(9, vec![]), (8, vec![Code::STATE_MISMATCH])] {
         fs::write(storage.join(LOG_FILE), log(last)).unwrap();
         let store = DEngineStore::open(&OsFs, &storage, &Writers::Unknown).unwrap();
-        let found: Vec<Code> = store.opening_faults().iter().map(|fault| fault.code).collect();
+        let found: Vec<Code> = store.opening_findings().iter().map(|fault| fault.code).collect();
         assert_eq!(found, codes);
     }
 }

@@ -4,7 +4,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{fault_with_expected, fault_with_message};
 use crate::formats::dgraph::DgraphStore;
 use crate::formats::dgraph::format::{
     CHECKPOINT_PLACE, HARD_STATE_PLACE, InvalidValue, KEY_REGISTRY, SUFFIX, is_numbered,
@@ -13,7 +12,7 @@ use crate::formats::dgraph::log::{EntryInfo, EntryState, emptied_by_tool};
 use crate::formats::dgraph::procedures::{mount_or_rebuild, rebuild_replica};
 use crate::formats::dgraph::read::is_meta_size;
 use raftlog_model::remedy::{Obstacle, Remedy};
-use raftlog_model::{Code, Fault, Finding, GroupId, LogIndex, Place, Rule, Severity, Term};
+use raftlog_model::{Code, Finding, GroupId, LogIndex, Place, Severity, Term};
 use raftlog_vfs::{FileKind, Fs, Metadata};
 
 /// Maximum number of files and directories below the log directory that are checked.
@@ -22,7 +21,7 @@ const NAMES_MAX: usize = 10_000;
 impl DgraphStore {
     /// The faults of `wal.meta`.
     pub(super) fn state_findings(&self) -> Vec<Finding> {
-        let others = self.state_faults().into_iter().map(Finding::from);
+        let others = self.state_faults().into_iter();
         self.lost_state().into_iter().chain(others).collect()
     }
 
@@ -31,7 +30,7 @@ impl DgraphStore {
         // A node that has entries also has an id and a state.
         let is_emptied = has_entries && self.meta.raft_id == 0 && self.meta.hard.is_none();
         let lost =
-            |message| Finding::expecting(Rule::DAMAGE, message, "the state of the log", None);
+            |message| Finding::expecting(Code::DAMAGE, message, "the state of the log", None);
         let finding = match has_entries {
             true => lost(
                 "wal.meta is lost: Dgraph creates a new file, and the node loses its id, its vote \
@@ -43,14 +42,14 @@ impl DgraphStore {
         (self.meta_file.is_none() || is_emptied).then(|| finding.at(self.meta_place(0..0)))
     }
 
-    fn state_faults(&self) -> Vec<Fault> {
+    fn state_faults(&self) -> Vec<Finding> {
         let mut faults = Vec::new();
         let size_bytes = self.meta_file.as_ref().map_or(0, |source| source.size_bytes);
         if size_bytes > 0 && !is_meta_size(size_bytes) {
             let message = format!("wal.meta is truncated after {size_bytes} bytes");
             let expected = "a size of 1 MiB, 2 MiB, 4 MiB and so on";
             faults.push(
-                fault_with_expected(Code::DAMAGE, message, expected, None)
+                Finding::expecting(Code::DAMAGE, message, expected, None)
                     .at(self.meta_place(0..size_bytes)),
             );
         }
@@ -59,7 +58,7 @@ impl DgraphStore {
                 format!("{what} in wal.meta: {found}; Dgraph does not start with this file");
             let (expected, found) = (expected.clone(), Some(found.clone()));
             faults.push(
-                fault_with_expected(Code::IMPOSSIBLE_STATE, message, expected, found)
+                Finding::expecting(Code::IMPOSSIBLE_STATE, message, expected, found)
                     .at(self.meta_place(place.clone())),
             );
         }
@@ -72,7 +71,7 @@ impl DgraphStore {
             let expected = format!("at most {commit}");
             let found = Some(self.meta.checkpoint.to_string());
             faults.push(
-                fault_with_expected(Code::STATE_MISMATCH, message, expected, found)
+                Finding::expecting(Code::STATE_MISMATCH, message, expected, found)
                     .at(self.meta_place(CHECKPOINT_PLACE)),
             );
         }
@@ -84,7 +83,7 @@ impl DgraphStore {
             );
             let expected = format!("a snapshot up to {}", first - 1);
             faults.push(
-                fault_with_expected(Code::GAP_AFTER_SNAPSHOT, message, expected, None)
+                Finding::expecting(Code::GAP_AFTER_SNAPSHOT, message, expected, None)
                     .at_index(LogIndex(first)),
             );
         }
@@ -96,7 +95,7 @@ impl DgraphStore {
 
     /// The restores that the next start runs again: an Alpha skips only the entries below its
     /// checkpoint (`Run` in `worker/draft.go`).
-    fn repeated_restores(&self) -> impl Iterator<Item = Fault> {
+    fn repeated_restores(&self) -> impl Iterator<Item = Finding> {
         let from = self.meta.checkpoint.max(self.snapshot_index().saturating_add(1));
         let restores = self.log.entries.iter().filter(|info| info.state == EntryState::Restore);
         restores.filter(move |info| info.index >= from).map(move |info| {
@@ -105,13 +104,13 @@ impl DgraphStore {
                  {from} on.\nA restore drops all data first, so its backup must still be \
                  available"
             );
-            fault_with_message(Code::HARMFUL_START, found).at_index(LogIndex(info.index))
+            Finding::note(Code::HARMFUL_START, found).at_index(LogIndex(info.index))
         })
     }
 
     /// The fault for trailing entries whose term is newer than the HardState's. Dgraph writes
     /// entries before the HardState, so it must have been interrupted between the two writes.
-    pub(super) fn unfinished_write_fault(&self) -> Option<Fault> {
+    pub(super) fn unfinished_write_fault(&self) -> Option<Finding> {
         let hard = self.meta.hard?;
         let is_beyond = |index: u64, term: u64| index > hard.commit && term > hard.term;
         let newest_first = self.log.entries.iter().rev();
@@ -121,13 +120,13 @@ impl DgraphStore {
              from {} on",
             first.index
         );
-        let fault = fault_with_message(Code::TORN_WRITE, found);
+        let fault = Finding::note(Code::TORN_WRITE, found);
         Some(fault.at_index(LogIndex(first.index)).at_term(Term(first.term)))
     }
 
     /// The fault for a commit index outside the log, which keeps Dgraph from starting. A power cut
     /// can cause this, because Dgraph syncs its files only once a minute.
-    pub(super) fn start_fault(&self) -> Option<Fault> {
+    pub(super) fn start_fault(&self) -> Option<Finding> {
         let hard = self.meta.hard?;
         let (first, last) = (self.snapshot_index(), self.last_index());
         if (first..=last).contains(&hard.commit) {
@@ -140,7 +139,7 @@ impl DgraphStore {
             hard.commit
         );
         let expected = format!("a commit index from {first} to {last}");
-        let fault = fault_with_expected(
+        let fault = Finding::expecting(
             Code::REFUSED_DATA,
             message,
             expected,
@@ -152,7 +151,7 @@ impl DgraphStore {
 
     /// The fault for encrypted entries whose file no longer records its key id. Dgraph erases the
     /// id when a new leader overwrites entries in an older file.
-    pub(super) fn lost_key_fault(&self, fs: &dyn Fs) -> Option<Fault> {
+    pub(super) fn lost_key_fault(&self, fs: &dyn Fs) -> Option<Finding> {
         let files = self.log.entries.chunk_by(|a, b| a.file == b.file);
         let entries = files.filter(|entries| starts_with_ciphertext(entries)).flatten();
         let undecodable = entries.filter(|info| info.state == EntryState::Undecodable).count();
@@ -163,11 +162,11 @@ impl DgraphStore {
             encrypted_contents(undecodable as u64)
         );
         let expected = "the id of the data key";
-        Some(fault_with_expected(Code::DAMAGE, message, expected, None))
+        Some(Finding::expecting(Code::DAMAGE, message, expected, None))
     }
 
     /// Notes about data that cannot be verified, and about data that is not shown.
-    pub(super) fn unverifiable_notes(&self) -> Vec<Fault> {
+    pub(super) fn unverifiable_notes(&self) -> Vec<Finding> {
         let no_checksums = "this format has no checksums: the positions and lengths of the \
             entries are consistent, but a changed byte in their contents, or an incomplete last \
             entry, cannot be detected";
@@ -187,8 +186,8 @@ impl DgraphStore {
         let notes = [no_checksums.to_owned(), self.writers_note.clone()].into_iter();
         let notes = notes.chain(encrypted).map(|found| (found, None));
         let fault = |(found, index): (String, Option<LogIndex>)| {
-            let fault = fault_with_message(Code::UNCHECKED, found);
-            Fault { index, ..fault.in_group(&GroupId::Unnamed) }
+            let fault = Finding::note(Code::UNCHECKED, found);
+            Finding { index, ..fault.in_group(&GroupId::Unnamed) }
         };
         notes.chain(restores).map(fault).collect()
     }
@@ -233,7 +232,7 @@ pub(super) fn stray_file_findings(fs: &dyn Fs, dir: &Path) -> Vec<Finding> {
         let message = format!("{}: {effect}", path.display());
         let place = Place { file: Arc::from(&*path), offset_bytes: 0, len_bytes: found.size_bytes };
         let finding =
-            Finding::note(Rule::STRAY_FILES, message).at(place).as_severity(Severity::Error);
+            Finding::note(Code::STRAY_FILES, message).at(place).as_severity(Severity::Error);
         Some(finding.with_remedy(Remedy::MoveAway(Obstacle::Stray, vec![path])))
     };
     names.into_iter().filter_map(fault).collect()

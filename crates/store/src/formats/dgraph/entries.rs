@@ -9,7 +9,7 @@ use crate::formats::dgraph::format::{EMPTY_RESTORE, LENGTH_BYTES, PROPOSAL_KEY_B
 use crate::formats::dgraph::log::{EntryInfo, EntryState, File, Log};
 use crate::io::window::Window;
 use raftlog_model::{
-    Code, Entry, EntryExtra, EntryHead, EntryKind, Fault, LogIndex, SharedBytes, Term,
+    Code, Entry, EntryExtra, EntryHead, EntryKind, Finding, LogIndex, SharedBytes, Term,
 };
 
 /// Iterates over entries without their contents.
@@ -25,7 +25,7 @@ impl HeadWalk<'_> {
     fn next_info(&mut self) -> Option<Result<(EntryInfo, LocatedHead), StoreError>> {
         let info = self.rest.next()?;
         let fault = self.log.fault(info, (self.files, self.commit_index));
-        let faults: Vec<Fault> = match fault {
+        let faults: Vec<Finding> = match fault {
             // R122 means that only the contents are undecodable, so the head is still valid.
             Some(fault) if fault.code != Code::UNDECODABLE => return Some(Err(fault.into())),
             fault => fault.into_iter().collect(),

@@ -9,14 +9,14 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message, io_error};
+use crate::api::{StoreError, io_error};
 use crate::formats::dgraph::format::{
     CONTENTS_BYTES_MAX, Contents, DATA_AT, KEY_ID_AT, KIND_MAX, LENGTH_BYTES, NORMAL,
     RESTORE_BYTES_MAX, SLOT_BYTES, Slot, TABLE_BYTES, classify_contents, is_numbered, length_at,
 };
 use crate::io::files::open_all;
 use crate::io::window::{Source, Window};
-use raftlog_model::{Code, Fault, FaultKind, GroupId, LogIndex, Order, Place, Severity, Term};
+use raftlog_model::{Code, FaultKind, Finding, GroupId, LogIndex, Place, Severity, Term};
 use raftlog_vfs::{FileKind, Fs};
 
 /// How many bytes after a length prefix of 0 are searched for leftover contents.
@@ -46,7 +46,7 @@ pub fn open_files(fs: &Arc<dyn Fs>, dir: &Path) -> Result<Vec<File>, StoreError>
     }
     // A file without entries is new and must come last. Its `first_index` is 0, which the
     // subtraction wraps around to `u64::MAX`.
-    files.order_by_key(|file| (file.first_index.wrapping_sub(1), file.source.path.clone()));
+    files.sort_by_key(|file| (file.first_index.wrapping_sub(1), file.source.path.clone()));
     Ok(files)
 }
 
@@ -114,7 +114,7 @@ pub struct Log {
     /// The entries after the snapshot, in ascending order.
     pub entries: Vec<EntryInfo>,
     /// Faults that do not belong to a single entry.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Number of entries that the snapshot covers.
     pub covered_entries: u64,
     /// Index of the last entry whose contents `dgraph debug --truncate` removed; `None` if there is
@@ -203,7 +203,7 @@ impl Log {
                 let kind = FaultKind::Rule { expected, found };
                 // A file that is out of order is reported only once.
                 if self.faults.last().is_none_or(|fault| fault.code != Code::CONFLICTING_ENTRIES) {
-                    let fault = Fault::new(Code::CONFLICTING_ENTRIES, kind).at(place);
+                    let fault = Finding::new(Code::CONFLICTING_ENTRIES, kind).at(place);
                     self.faults.push(fault.at_index(LogIndex(info.index)));
                 }
             }
@@ -220,9 +220,9 @@ impl Log {
 
     /// The fault of an entry, if it has one. Damage to an uncommitted last entry may be reported as
     /// an interrupted write (R114).
-    pub fn fault(&self, info: &EntryInfo, (files, commit): (&[File], u64)) -> Option<Fault> {
+    pub fn fault(&self, info: &EntryInfo, (files, commit): (&[File], u64)) -> Option<Finding> {
         let rule = |code, expected: &str, message: String| {
-            fault_with_expected(code, message, expected, None)
+            Finding::expecting(code, message, expected, None)
         };
         let index = info.index;
         let fault = match info.state {
@@ -286,7 +286,7 @@ impl Log {
             EntryState::ZeroLengthPrefix | EntryState::Misplaced | EntryState::Zeroed
         );
         let fault = match is_last && index > commit && may_be_interrupted {
-            true => Fault::new(Code::TORN_WRITE, fault.kind),
+            true => Finding::new(Code::TORN_WRITE, fault.facts),
             false => fault,
         };
         let fault = fault.in_group(&GroupId::Unnamed).at_index(LogIndex(index));
@@ -333,13 +333,13 @@ pub fn slots(source: &Source) -> Result<(Vec<Slot>, usize), StoreError> {
 }
 
 /// The fault for an empty slot that has `slots` used slots before it and `unread_entries` after it.
-fn empty_slot_fault(file: &File, slots: usize, unread_entries: usize) -> Fault {
+fn empty_slot_fault(file: &File, slots: usize, unread_entries: usize) -> Finding {
     let message = format!(
         "Dgraph stops reading at an empty slot and ignores all later entries in the file \
          (entries ignored: {unread_entries})"
     );
     let expected = "no empty slot between entries";
-    let fault = fault_with_expected(Code::DAMAGE, message, expected, None);
+    let fault = Finding::expecting(Code::DAMAGE, message, expected, None);
     let fault = fault.in_group(&GroupId::Unnamed);
     fault.at(file.source.place((slots * SLOT_BYTES) as u64, SLOT_BYTES as u64))
 }
@@ -462,9 +462,9 @@ impl EntryChecker<'_> {
 }
 
 /// A note about contents that Dgraph's own tool removed. This is not damage.
-pub fn emptied_by_tool(last: u64) -> Fault {
+pub fn emptied_by_tool(last: u64) -> Finding {
     let found = format!(
         "the contents of all entries up to {last} were removed with `dgraph debug --truncate`"
     );
-    fault_with_message(Code::UNCHECKED, found).in_group(&GroupId::Unnamed)
+    Finding::note(Code::UNCHECKED, found).in_group(&GroupId::Unnamed)
 }

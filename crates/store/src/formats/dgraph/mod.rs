@@ -18,23 +18,19 @@ use crate::api::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
 
 pub(crate) use driver::DgraphDriver;
-pub use read::DgraphStore;
-pub(crate) use read::node;
-
-#[doc(hidden)]
-pub use crate::compat::dgraph::*;
+pub(crate) use read::{DgraphStore, node};
 
 /// The default log directory of an Alpha.
 pub(crate) const LOG_OF_ALPHA: &str = "w";
 /// The stable key for the node's Raft id.
-pub const NODE_ID_KEY: &[u8] = b"dgraph.raft_id";
+pub(crate) const NODE_ID_KEY: &[u8] = b"dgraph.raft_id";
 /// The stable key for the node's group; 0 for a Zero.
-pub const GROUP_ID_KEY: &[u8] = b"dgraph.group_id";
+pub(crate) const GROUP_ID_KEY: &[u8] = b"dgraph.group_id";
 /// The stable key for the last index that an Alpha has applied.
-pub const CHECKPOINT_KEY: &[u8] = b"dgraph.checkpoint";
+pub(crate) const CHECKPOINT_KEY: &[u8] = b"dgraph.checkpoint";
 /// The stable key for the `data` field of the Raft snapshot. Dgraph stores a message of its own in
 /// that field.
-pub const SNAPSHOT_KEY: &[u8] = b"dgraph.snapshot";
+pub(crate) const SNAPSHOT_KEY: &[u8] = b"dgraph.snapshot";
 
 /// What a Dgraph log can hold.
 static PROFILE: Profile = profile(&[EntryKind::ConfChange, EntryKind::ConfChangeV2]);

@@ -20,6 +20,5 @@ pub(super) fn mount_or_rebuild() -> Remedy {
 }
 
 fn rebuild<const N: usize>(sentences: [&str; N]) -> Remedy {
-    Procedure::sentences("rebuild-replica", Loss::OwnCopy, sentences)
-        .released_as(Remedy::RebuildReplica)
+    Procedure::sentences("rebuild-replica", Loss::OwnCopy, sentences).into()
 }

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, ENCRYPTED_PAYLOADS, Entries, Examined, Format, Heads, Level, LogSource, Profile,
-    Record, RecordRaftState, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store,
-    StoreError, StoreFile, io_error, reject_named_group,
+    Checked, ENCRYPTED_PAYLOADS, Entries, Format, Heads, Level, LogSource, Profile, Record,
+    RecordRaftState, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store, StoreError,
+    StoreFile, io_error, reject_named_group,
 };
 use crate::codec::raft_hard_state;
 use crate::containers::etcd_snap as etcd;
@@ -24,10 +24,9 @@ use crate::formats::dgraph::{
 };
 use crate::io::lock::describe_writers;
 use crate::io::window::{Source, Window};
-use raftlog_model::remedy::Remedy;
 use raftlog_model::{
-    ByteOrder, Fault, Finding, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, Place,
-    Server, SharedBytes, SnapshotNote, StableMap, StableValue, Term,
+    ByteOrder, Finding, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, Place, Server,
+    SharedBytes, SnapshotNote, StableMap, StableValue, Term,
 };
 use raftlog_vfs::{Fs, Writers};
 
@@ -36,7 +35,7 @@ const META_BYTES_MIN: u64 = 1 << 20;
 
 /// A Dgraph log, opened read-only. The format has no lock, so the server may write at the same
 /// time.
-pub struct DgraphStore {
+pub(crate) struct DgraphStore {
     pub(super) dir: PathBuf,
     /// `wal.meta`; `None` if it is missing.
     pub(super) meta_file: Option<Source>,
@@ -48,8 +47,6 @@ pub struct DgraphStore {
     pub(super) encrypted_entries: u64,
     /// The faults found while opening.
     findings: Vec<Finding>,
-    /// The released view of `findings`.
-    faults: Vec<Fault>,
     /// `wal.meta` and the entry files.
     store_files: Vec<StoreFile>,
     /// A message about whether a process may be writing the log.
@@ -78,9 +75,9 @@ impl DgraphStore {
     /// Opens the log in `dir`. `writers` describes the processes that use it.
     ///
     /// # Errors
-    /// Only when the files cannot be read. Damage is not an error: [`Store::opening_faults`] and
+    /// Only when the files cannot be read. Damage is not an error: [`Store::opening_findings`] and
     /// the entry iterators report it.
-    pub fn open(
+    pub(crate) fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         writers: &Writers,
@@ -112,25 +109,22 @@ impl DgraphStore {
             log,
             encrypted_entries: 0,
             findings: Vec::new(),
-            faults: Vec::new(),
             store_files,
             writers_note: describe_writers(writers),
         };
         store.encrypted_entries = store.count(EntryState::Encrypted);
         let mut findings = store.state_findings();
-        findings.extend(store.log.faults.drain(..).map(Finding::from));
-        findings
-            .extend(store.start_fault().map(|it| Finding::from(it).with_remedy(rebuild_replica())));
+        findings.append(&mut store.log.faults);
+        findings.extend(store.start_fault().map(|it| it.with_remedy(rebuild_replica())));
         let lost_key = store.lost_key_fault(fs.as_ref());
-        findings.extend(lost_key.map(|it| Finding::from(it).with_remedy(rebuild_replica())));
+        findings.extend(lost_key.map(|it| it.with_remedy(rebuild_replica())));
         findings.extend(stray_file_findings(fs.as_ref(), dir));
         store.findings = findings.into_iter().map(|one| one.in_group(&GroupId::Unnamed)).collect();
-        store.faults = store.findings.iter().map(Fault::from).collect();
         Ok(store)
     }
 
     /// Facts about the log, one line each.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let Meta { raft_id, group_id, checkpoint, .. } = self.meta;
         let identity = match group_id {
             0 => format!("node {raft_id} of the Zeros"),
@@ -306,10 +300,6 @@ impl RecordScan for DgraphStore {
 }
 
 impl Store for DgraphStore {
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        Finding::remedy_among(&self.findings, fault)
-    }
-
     fn format(&self) -> Format {
         Format::Dgraph
     }
@@ -318,35 +308,23 @@ impl Store for DgraphStore {
         &self.store_files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
-    }
-
     fn opening_findings(&self) -> Vec<Finding> {
         self.findings.clone()
     }
 
-    fn check(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
-        self.examine(level, progress).map(Checked::from)
-    }
-
     /// The level makes no difference: every slot (entry header) and every length was already
     /// checked when the log was opened, and the format has no checksums.
-    fn examine(
+    fn check(
         &self,
         _level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
+    ) -> Result<Checked, StoreError> {
         let live = self.log.entries.len() as u64;
         let stored = live.saturating_add(self.log.covered_entries);
         let checked_bytes = stored.saturating_mul(SLOT_BYTES as u64 + LENGTH_BYTES);
         let _too_late_to_stop = progress(checked_bytes);
-        let notes = self.unverifiable_notes().into_iter().map(Finding::from);
-        Ok(Examined {
+        let notes = self.unverifiable_notes().into_iter();
+        Ok(Checked {
             state: None,
             findings: self.findings.iter().cloned().chain(notes).collect(),
             checked_bytes,

@@ -9,7 +9,7 @@ use super::*;
 use crate::api::{Level, LogSource, Store, StoreError};
 use crate::formats::driver::Driver;
 use raftlog_model::bytes::put_varint;
-use raftlog_model::{Code, Entry, Fault, GroupId, IndexRange, Severity};
+use raftlog_model::{Code, Entry, Finding, GroupId, IndexRange, Severity};
 use raftlog_vfs::os::OsFs;
 use raftlog_vfs::{Fs, Writers};
 
@@ -125,10 +125,10 @@ impl TestLog {
 }
 
 /// The warnings and errors of a store, and its intact entries.
-fn read_all(store: &DgraphStore) -> (Vec<Fault>, Vec<Entry>) {
+fn read_all(store: &DgraphStore) -> (Vec<Finding>, Vec<Entry>) {
     let checked = store.check(Level::Full, &mut |_| std::ops::ControlFlow::Continue(())).unwrap();
-    let mut faults: Vec<Fault> =
-        checked.faults.into_iter().filter(|fault| fault.severity > Severity::Info).collect();
+    let mut faults: Vec<Finding> =
+        checked.findings.into_iter().filter(|fault| fault.severity > Severity::Info).collect();
     let mut entries = Vec::new();
     for located in store.entries(&GroupId::Unnamed, IndexRange::ALL).unwrap() {
         match located {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{StoreFile, fault_with_expected, fault_with_message, place_of};
+use crate::api::{StoreFile, place_of};
 use crate::formats::dqlite::directory::Directory;
 use crate::formats::dqlite::format::{
     Checksum, METADATA_BYTES, METADATA_FILES, VERSION, passes_for_segment,
@@ -14,34 +14,33 @@ use crate::formats::dqlite::segment::{End, Segment};
 use crate::formats::dqlite::snapshot::State;
 use crate::formats::dqlite::start::{Loaded, Start};
 use raftlog_model::remedy::{Obstacle, Precaution, Rejoin, Remedy, RepairEffect};
-use raftlog_model::{Code, Fault, Finding, GroupId, IndexRange, LogIndex, Rule, Severity, Term};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
 
 pub struct Diagnosis {
     /// What is wrong with the files.
     pub damage: Vec<Finding>,
     /// What the server does about it (R121, R130).
-    pub verdict: Option<Fault>,
+    pub verdict: Option<Finding>,
     /// The one remedy for all errors.
     pub remedy: Remedy,
 }
 
 /// The fault of a batch whose checksum is wrong.
-pub fn batch_fault(spot: &Spot) -> Fault {
+pub fn batch_fault(spot: &Spot) -> Finding {
     let entries = spot.range().map(IndexRange::words).unwrap_or_default();
     let how = match spot.batch().checksum {
         Checksum::Flipped(..) => "one bit is flipped, and the checksum identifies it",
         _ => "its checksum is wrong",
     };
-    let fault =
-        fault_with_message(Code::DAMAGE, format!("the batch with {entries} is damaged: {how}"));
+    let fault = Finding::note(Code::DAMAGE, format!("the batch with {entries} is damaged: {how}"));
     fault
         .at(spot.segment.place(&spot.batch().bytes))
         .at_index(LogIndex(spot.first))
         .in_group(&GroupId::Unnamed)
 }
 
-fn at_file(code: Code, file: &Path, message: impl Into<String>) -> Fault {
-    fault_with_message(code, message).at(place_of(file))
+fn at_file(code: Code, file: &Path, message: impl Into<String>) -> Finding {
+    Finding::note(code, message).at(place_of(file))
 }
 
 /// Collects faults, and the files without which the server has all that is left.
@@ -113,17 +112,17 @@ impl Diagnosis {
     /// Only the verdict has the remedy if there is one, so that it is told once.
     pub fn findings(&self) -> impl Iterator<Item = Finding> {
         let damage = self.damage.iter().cloned().map(|fault| {
-            let is_serious = fault.severity == Severity::Error || fault.code == Rule::MISSING_TERM;
+            let is_serious = fault.severity == Severity::Error || fault.code == Code::MISSING_TERM;
             let remedy = (is_serious && self.verdict.is_none()).then(|| self.remedy.clone());
             fault.with_remedy(remedy)
         });
-        let verdict = self.verdict.clone().map(Finding::from);
+        let verdict = self.verdict.clone();
         damage.chain(verdict.map(|verdict| verdict.with_remedy(self.remedy.clone())))
     }
 }
 
 /// The fault for a server that starts with less than was written.
-fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Fault> {
+fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Finding> {
     let is_misplaced = |from: &u64| *from != layout.open_from || layout.lost_before_open.is_some();
     let shifted_from = loaded.open_from.filter(is_misplaced).or(loaded.shifted_from);
     let first = LogIndex(shifted_from.unwrap_or(loaded.last.saturating_add(1)));
@@ -160,8 +159,8 @@ fn cut_metadata(dir: &Directory) -> Option<Finding> {
         the two metadata files";
     let fault = at_file(Code::IMPOSSIBLE_STATE, &file.path, found).as_severity(Severity::Warning);
     Some(match dir.is_alone() {
-        Some(true) => fault.into(),
-        _ => Finding::from(fault).with_precaution(WAIT_FOR_LEADER),
+        Some(true) => fault,
+        _ => fault.with_precaution(WAIT_FOR_LEADER),
     })
 }
 
@@ -173,8 +172,7 @@ fn missing_metadata(dir: &Directory) -> Option<Finding> {
     let path = dir.path.join(METADATA_FILES.into_iter().find(is_missing)?);
     let found = "this metadata file is missing, and may have contained the newest vote";
     let fault = at_file(Code::IMPOSSIBLE_STATE, &path, found).as_severity(Severity::Warning);
-    (may_lack_vote && dir.is_alone() != Some(true))
-        .then(|| Finding::from(fault).with_precaution(WAIT_FOR_LEADER))
+    (may_lack_vote && dir.is_alone() != Some(true)).then(|| fault.with_precaution(WAIT_FOR_LEADER))
 }
 
 fn check_metadata(dir: &Directory, found: &mut Found) {
@@ -184,7 +182,7 @@ fn check_metadata(dir: &Directory, found: &mut Found) {
     for file in &dir.bad_metadata {
         let expected =
             "32 bytes: version 1, and a counter that differs from 0 and from the other file's";
-        let fault = fault_with_expected(
+        let fault = Finding::expecting(
             Code::IMPOSSIBLE_STATE,
             "term and vote cannot be read",
             expected,
@@ -263,7 +261,7 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
             found.add(fault, &Vec::from_iter(is_inside.then(|| segment.path.to_path_buf())));
         } else if layout.torn.as_ref().is_some_and(is) {
             let last = segment.batches.last().filter(|batch| batch.checksum == Checksum::Wrong);
-            let fault = fault_with_message(
+            let fault = Finding::note(
                 Code::TORN_WRITE,
                 "the last batch is incomplete.\ndqlite removes it when it starts",
             );
@@ -300,9 +298,9 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
 }
 
 /// What is wrong with a segment outside its batches.
-fn faults_of(segment: &Segment) -> impl Iterator<Item = Fault> {
+fn faults_of(segment: &Segment) -> impl Iterator<Item = Finding> {
     let version = segment.has_wrong_version.then(|| {
-        let fault = fault_with_expected(
+        let fault = Finding::expecting(
             Code::DAMAGE,
             "the beginning of the segment is damaged",
             "version 1",
@@ -325,7 +323,7 @@ fn faults_of(segment: &Segment) -> impl Iterator<Item = Fault> {
     };
     version
         .into_iter()
-        .chain(end.map(|found| fault_with_message(Code::DAMAGE, found).at(segment.rest())))
+        .chain(end.map(|found| Finding::note(Code::DAMAGE, found).at(segment.rest())))
 }
 
 /// Such a file is the application's, so no remedy moves it.
@@ -361,6 +359,6 @@ fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
         let precaution =
             continues.then_some(Precaution::StayStopped { server: "the server", harm });
         let fault = at_file(Code::STRAY_FILES, &segment.path, message).as_severity(severity);
-        found.add(Finding::from(fault).with_precaution(precaution), &[]);
+        found.add(fault.with_precaution(precaution), &[]);
     }
 }

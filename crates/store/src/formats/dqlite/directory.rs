@@ -13,7 +13,7 @@ use crate::formats::dqlite::segment::{Segment, read_file};
 use crate::formats::dqlite::snapshot::Snapshot;
 use crate::formats::dqlite::yaml::{CLUSTER, INFO, Yaml};
 use crate::io::files::{bytes_at, metadata};
-use raftlog_model::{IndexRange, LogIndex, Order};
+use raftlog_model::{IndexRange, LogIndex};
 use raftlog_vfs::{FileKind, Fs};
 
 pub struct Directory {
@@ -94,7 +94,7 @@ impl Directory {
             }
             progress(*size_bytes)?;
         }
-        aside.order_by_key(|(time, _)| *time);
+        aside.sort_by_key(|(time, _)| *time);
         let snapshots =
             snapshots.into_iter().rev().map(|name| Snapshot::check(fs, (path, name), progress));
         let snapshots = snapshots.collect::<Result<_, _>>()?;
@@ -186,7 +186,7 @@ impl Directory {
 }
 
 fn in_order<K: Ord>(mut segments: Vec<(K, Arc<Segment>)>) -> Vec<Arc<Segment>> {
-    segments.order_by(|(a, _), (b, _)| a.cmp(b));
+    segments.sort_by(|(a, _), (b, _)| a.cmp(b));
     segments.into_iter().map(|(_, segment)| segment).collect()
 }
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::api::{Entries, Located, StoreError, fault_with_message};
+use crate::api::{Entries, Located, StoreError};
 use crate::formats::dqlite::check::batch_fault;
 use crate::formats::dqlite::format::{Checksum, Header};
 use crate::formats::dqlite::layout::Spot;
 use crate::formats::dqlite::segment::{Segment, flip, read_file};
-use raftlog_model::{Code, Entry, EntryExtra, IndexRange, LogIndex, SharedBytes, Term};
+use raftlog_model::{Code, Entry, EntryExtra, Finding, IndexRange, LogIndex, SharedBytes, Term};
 use raftlog_vfs::Fs;
 
 /// What becomes of a batch with a flipped bit.
@@ -63,8 +63,7 @@ fn of_batch(segment: &SharedBytes, spot: &Spot) -> Vec<Result<Located, StoreErro
     let is_right =
         |it: &Header<'_>| it.check() == Checksum::Right && it.check_data(&batch) == Checksum::Right;
     let Some(header) = Header::read(&batch).ok().filter(is_right) else {
-        let fault =
-            fault_with_message(Code::DAMAGE, "the batch has changed since the file was opened");
+        let fault = Finding::note(Code::DAMAGE, "the batch has changed since the file was opened");
         return vec![Err(fault.at(spot.segment.place(&at)).into())];
     };
     let heads = header.heads().zip(spot.first..=spot.last);

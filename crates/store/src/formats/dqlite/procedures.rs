@@ -43,7 +43,7 @@ pub(crate) fn refill<'f>(
         // A rewritten metadata file has the best term and vote that were found, which may not be the newest.
         .giving_up(if metadata.is_some() { Losses::ALL } else { Losses::ENTRIES })
         .local()
-        .released_as(Remedy::Refill { dir: dir.to_owned(), metadata })
+        .into()
 }
 
 /// Writes `info.yaml` or `cluster.yaml` anew.
@@ -55,5 +55,5 @@ pub(crate) fn write_yaml(file: &Path) -> Remedy {
     let write = format!("Recreate {} with the lines {what}", file.display());
     let sentences = [write.as_str(), "`raftlog inspect` shows the members"];
     let procedure = Procedure::sentences("write-yaml", Loss::Nothing, sentences);
-    procedure.local().released_as(Remedy::WriteYaml(file.to_owned()))
+    procedure.local().into()
 }

@@ -4,9 +4,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Entries, Examined, Format, GroupSnapshot, Heads, Level, Located, LogSource, Profile,
-    Record, RecordChecksum, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile,
-    fault_with_message, place_of, reject_named_group,
+    Checked, Entries, Format, GroupSnapshot, Heads, Level, Located, LogSource, Profile, Record,
+    RecordChecksum, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, place_of,
+    reject_named_group,
 };
 use crate::codec::raft_hard_state;
 use crate::formats::dqlite::PROFILE;
@@ -19,7 +19,7 @@ use crate::formats::dqlite::procedures::write_yaml;
 use crate::formats::dqlite::segment::End;
 use crate::formats::dqlite::yaml;
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Code, Fault, Finding, GroupId, IndexRange, LogIndex, LogState, Term};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, LogState, Term};
 use raftlog_vfs::{Fs, Held};
 
 pub struct DqliteStore {
@@ -28,8 +28,6 @@ pub struct DqliteStore {
     pub(super) layout: Layout,
     pub(super) diagnosis: Diagnosis,
     findings: Vec<Finding>,
-    /// The released view of `findings`.
-    faults: Vec<Fault>,
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -39,11 +37,10 @@ impl DqliteStore {
         let diagnosis = Diagnosis::of(&dir, &layout);
         let of_yaml = yaml::faults(&dir.path, &dir.info, &dir.cluster).into_iter().map(|fault| {
             let remedy = fault.place.as_ref().map(|place| write_yaml(&place.file));
-            Finding::from(fault).with_remedy(remedy)
+            fault.with_remedy(remedy)
         });
         let findings: Vec<Finding> = of_yaml.chain(diagnosis.findings()).collect();
-        let faults = findings.iter().map(Fault::from).collect();
-        DqliteStore { fs, dir, layout, diagnosis, findings, faults, _lock: lock }
+        DqliteStore { fs, dir, layout, diagnosis, findings, _lock: lock }
     }
 
     pub(super) fn state_of(&self, spots: &[Spot], metadata: Option<Metadata>) -> LogState {
@@ -60,21 +57,21 @@ impl DqliteStore {
     }
 
     /// The note that the files of an empty or a killed node cannot prove that none is missing.
-    fn open_note(&self) -> Option<Fault> {
+    fn open_note(&self) -> Option<Finding> {
         if !self.dir.has_log() && self.dir.metadata.is_some() && !self.dir.has_lost_only_log() {
             let message = "the node has neither entries nor a snapshot.\nThis is normal for a \
                 spare node. Any other node receives them from a leader, and only another node can \
                 show whether there is a leader";
-            let fault = fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.path));
+            let fault = Finding::note(Code::UNCHECKED, message).at(place_of(&self.dir.path));
             return Some(fault.in_group(&GroupId::Unnamed));
         }
         let message = "the server was killed, and open segments store no index.\nIf an open \
             segment, or the closed segment before the open ones, was deleted, only a comparison \
             with another node can detect that";
         let fault =
-            fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.open.first()?.path));
+            Finding::note(Code::UNCHECKED, message).at(place_of(&self.dir.open.first()?.path));
         let first = self.layout.spots.iter().find(|spot| spot.segment.range().is_none());
-        Some(Fault {
+        Some(Finding {
             index: first.map(|spot| LogIndex(spot.first)),
             ..fault.in_group(&GroupId::Unnamed)
         })
@@ -141,43 +138,26 @@ impl Store for DqliteStore {
         &self.dir.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
-    }
-
     fn opening_findings(&self) -> Vec<Finding> {
         self.findings.clone()
     }
 
-    fn check(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
-        self.examine(level, progress).map(Checked::from)
-    }
-
     /// The level makes no difference, because every file was read when the store was opened.
-    fn examine(
+    fn check(
         &self,
         _level: Level,
         _progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
+    ) -> Result<Checked, StoreError> {
         let Directory { closed, open, snapshots, .. } = &self.dir;
         let counts = [
             ("closed segments", closed.len()),
             ("open segments", open.len()),
             ("snapshots", snapshots.len()),
         ];
-        let torn = self.faults.iter().filter(|fault| fault.code == Code::TORN_WRITE);
-        Ok(Examined {
+        let torn = self.findings.iter().filter(|fault| fault.code == Code::TORN_WRITE);
+        Ok(Checked {
             state: None,
-            findings: self
-                .findings
-                .iter()
-                .cloned()
-                .chain(self.open_note().map(Finding::from))
-                .collect(),
+            findings: self.findings.iter().cloned().chain(self.open_note()).collect(),
             checked_bytes: self.space()?.live_bytes,
             torn_bytes: torn.filter_map(|fault| Some(fault.place.as_ref()?.len_bytes)).sum(),
             counts: counts.map(|(name, count)| (name, count as u64)).into(),
@@ -195,15 +175,7 @@ impl Store for DqliteStore {
         self.dir.snapshot().filter(|_| *group == GroupId::Unnamed)
     }
 
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        Finding::remedy_among(&self.findings, fault)
-    }
-
     fn remedy_of_errors(&self) -> Option<Remedy> {
         self.diagnosis.verdict.as_ref().map(|_| self.diagnosis.remedy.clone())
-    }
-
-    fn usual_remedy(&self) -> Option<Remedy> {
-        self.remedy_of_errors().map(Remedy::released)
     }
 }

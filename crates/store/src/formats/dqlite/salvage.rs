@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{Entries, Format, StoreError, StoreFile, io_error, leftover_fault};
+use crate::api::{Entries, Format, StoreError, StoreFile, io_error, leftover};
 use crate::formats::dqlite::entries::{Flipped, by_segment, entries, mended_bytes};
 use crate::formats::dqlite::format::{
     Checksum, METADATA_FILES, Metadata, SegmentName, VERSION, put_batch,
@@ -13,7 +13,7 @@ use crate::formats::dqlite::read::DqliteStore;
 use crate::formats::dqlite::segment::{End, read_file};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin};
 use crate::target::{CHANGES_FOLDER, PartialTarget, Sealed, Target};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Order, Place};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
 
 /// The server pads an open segment to whole blocks.
@@ -31,8 +31,8 @@ pub struct DqliteSalvage {
     metadata: Option<Metadata>,
     salvaged: Salvaged,
     mended: Vec<Place>,
-    renewed: Vec<Fault>,
-    left_out: Vec<Fault>,
+    renewed: Vec<Finding>,
+    left_out: Vec<Finding>,
 }
 
 impl DqliteSalvage {
@@ -70,7 +70,7 @@ impl DqliteSalvage {
         let (mut renewed, mut left_out) = (Vec::new(), Vec::new());
         for fault in diagnosis.damage.iter().filter(|it| !it.place.as_ref().is_some_and(is_mended))
         {
-            let fault = Fault::from(fault);
+            let fault = fault.clone().without_remedy();
             match fault.code {
                 Code::MISSING_TERM | Code::IMPOSSIBLE_STATE => renewed.push(fault),
                 Code::STRAY_FILES
@@ -87,7 +87,7 @@ impl DqliteSalvage {
             .sum();
         let others = dir.others.iter().filter(|it| !it.ends_with(CHANGES_FOLDER));
         for other in others.filter(|it| fs.metadata(it).is_ok_and(|it| it.kind == FileKind::Dir)) {
-            left_out.push(leftover_fault(other, 0, "a directory, which is not copied"));
+            left_out.push(leftover(other, 0, "a directory, which is not copied"));
         }
         let mut metadata = dir.metadata;
         if !renewed.is_empty() {
@@ -156,7 +156,7 @@ fn readable_spots(
             layout::add(&mut spots, &Arc::new(rest), first);
         }
     }
-    spots.order_by_key(|spot| spot.first);
+    spots.sort_by_key(|spot| spot.first);
     Ok(spots)
 }
 
@@ -214,11 +214,11 @@ impl Salvage for DqliteSalvage {
         &self.mended
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &self.renewed
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &self.left_out
     }
 

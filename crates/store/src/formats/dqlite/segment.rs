@@ -72,7 +72,8 @@ pub fn read_file(fs: &dyn Fs, path: &Path) -> Result<Vec<u8>, StoreError> {
     let len = len.ok_or_else(|| StoreError::Unsupported {
         path: path.to_owned(),
         what: format!("this segment has {size_bytes} bytes, and raftlog reads at most 1 GiB"),
-        way_out: "dqlite writes segments of 8 MiB: check whether this file belongs here".to_owned(),
+        next_step: "dqlite writes segments of 8 MiB: check whether this file belongs here"
+            .to_owned(),
     })?;
     check_memory(len).map_err(io_error("read", path))?;
     let mut bytes = vec![0; len];

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use crate::api::{StoreError, fault_with_message, place_of};
+use crate::api::{StoreError, place_of};
 use crate::io::files::bytes_at;
-use raftlog_model::{Code, Fault, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::Fs;
 
 pub const INFO: &str = "info.yaml";
@@ -66,7 +66,7 @@ fn ids(text: &str) -> Option<Vec<u64>> {
 }
 
 /// Programs such as LXD have neither file.
-pub fn faults(dir: &Path, info: &Yaml, cluster: &Yaml) -> Vec<Fault> {
+pub fn faults(dir: &Path, info: &Yaml, cluster: &Yaml) -> Vec<Finding> {
     let refuses =
         |why| (Code::REFUSED_DATA, Severity::Error, format!("dqlite does not start: {why}"));
     let doubts = |severity, what: &str| (Code::DOUBTFUL_MEMBERS, severity, what.to_owned());
@@ -93,7 +93,7 @@ pub fn faults(dir: &Path, info: &Yaml, cluster: &Yaml) -> Vec<Fault> {
                 "this file does not list the ID, Address and Role of each node on separate lines",
             ),
         };
-        Some(fault_with_message(code, message).as_severity(severity).at(place_of(&dir.join(name))))
+        Some(Finding::note(code, message).as_severity(severity).at(place_of(&dir.join(name))))
     };
     [(INFO, info, cluster), (CLUSTER, cluster, info)].into_iter().filter_map(fault).collect()
 }

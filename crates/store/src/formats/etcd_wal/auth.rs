@@ -18,7 +18,7 @@ use crate::formats::etcd_wal::request::bytes_in;
 use crate::formats::etcd_wal::settings::{is_misspelt, shown};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Loss, Procedure};
-use raftlog_model::{Finding, IndexRange, Remedy, Rule};
+use raftlog_model::{Code, Finding, IndexRange, Remedy};
 use raftlog_vfs::Fs;
 use requests::Requests;
 
@@ -54,7 +54,7 @@ pub(super) fn damage(
     progress: &mut dyn FnMut() -> ControlFlow<()>,
 ) -> Result<Option<Finding>, StoreError> {
     let finding = |found: String, remedy: Remedy| {
-        Finding::note(Rule::CHANGED_VALUE, found).at(place_of(&database.path())).with_remedy(remedy)
+        Finding::note(Code::CHANGED_VALUE, found).at(place_of(&database.path())).with_remedy(remedy)
     };
     if let Some(found) = changed_name(database)?.or(lost_root(database)?) {
         return Ok(Some(finding(found, for_damaged_store.clone())));

@@ -29,7 +29,7 @@ pub(super) use applied::changed_applied_index;
 use matching::{Coverage, Evidence, Suspect, suspects};
 use prints::{PROGRESS_ENTRIES, Print, Put, read_puts};
 pub(super) use prints::{PutReader, Puts, Rows};
-use raftlog_model::{Finding, IndexRange, LogIndex, Order, Place, Remedy, Rule};
+use raftlog_model::{Code, Finding, IndexRange, LogIndex, Place, Remedy};
 use success::Success;
 
 /// Of several writes that may have made a row, the nearest is the true one only if all others differ
@@ -141,7 +141,7 @@ impl<'c> ValueCheck<'c> {
             format!("a write of entry {}", self.index_of(put))
         };
         let found = format!("the key-value store is missing {what}, and etcd does not detect this");
-        Ok(Some(Finding::note(Rule::CHANGED_VALUE, found).at(place_of(&self.database.path()))))
+        Ok(Some(Finding::note(Code::CHANGED_VALUE, found).at(place_of(&self.database.path()))))
     }
 
     /// One that etcd has carried out, of `puts` that follow every put in the store.
@@ -216,7 +216,7 @@ impl<'c> ValueCheck<'c> {
         for put in &suspect.candidates {
             originals.extend(self.original(*put, &row, &place)?);
         }
-        originals.order_by_key(|original| original.wrong_bits);
+        originals.sort_by_key(|original| original.wrong_bits);
         let mut originals = originals.into_iter();
         let without_patch = |what| Some((about_row(&row, revision, what).at(place.clone()), None));
         let may_be_repeat = suspect
@@ -304,7 +304,7 @@ fn of_row(row: &[u8], revision: u64, what: &str) -> String {
 
 /// The error for a `row` whose true bytes are not known.
 fn about_row(row: &[u8], revision: u64, what: &str) -> Finding {
-    Finding::note(Rule::CHANGED_VALUE, of_row(row, revision, what))
+    Finding::note(Code::CHANGED_VALUE, of_row(row, revision, what))
 }
 
 /// Where `field`, which is a slice of `message`, begins in it.

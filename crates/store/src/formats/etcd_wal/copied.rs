@@ -7,7 +7,7 @@ use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::procedures::{force_new_cluster, new_cluster_from_store};
 use crate::formats::etcd_wal::start::Start;
-use raftlog_model::{Finding, Remedy, Rule, Severity};
+use raftlog_model::{Code, Finding, Remedy, Severity};
 use raftlog_vfs::parent_of;
 
 /// The address of the only member in the store of a copy that 3.5 has made.
@@ -42,7 +42,7 @@ pub(super) fn unforced_copy(
         "this is a copy made by `etcdctl backup`: its node id {id} is not a member of the \
          cluster, so etcd never elects a leader after a normal start"
     );
-    let mut finding = Finding::note(Rule::DOUBTFUL_MEMBERS, found).as_severity(Severity::Error);
+    let mut finding = Finding::note(Code::DOUBTFUL_MEMBERS, found).as_severity(Severity::Error);
     let is_empty = applied >= commit && database.faults.is_empty() && !database.has_rows(b"key")?;
     if is_empty {
         finding = finding.with_detail(

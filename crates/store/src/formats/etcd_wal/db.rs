@@ -21,9 +21,7 @@ use serde_json::Value;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::api::release::Release;
-use crate::api::{
-    StateMark, StoreError, fault_with_expected, fault_with_message, indexes, io_error,
-};
+use crate::api::{StateMark, StoreError, indexes, io_error};
 use crate::containers::bolt::{
     Bucket, Leaf, Metas, PageId, Pages, Root, Visit, Walk, buckets, read_metas, survey,
 };
@@ -36,7 +34,7 @@ use crate::formats::etcd_wal::values::{Change, Values, revision_of};
 use crate::formats::etcd_wal::voters;
 use crate::io::files::metadata;
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::{Code, EntryKind, Fault, LogIndex, Place, Server, Severity, Suffrage};
+use raftlog_model::{Code, EntryKind, Finding, LogIndex, Place, Server, Severity, Suffrage};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// The name of the file in the snapshot directory.
@@ -91,12 +89,15 @@ pub struct Database {
     /// may be newer.
     pub release: Option<Release>,
     /// Faults in the meta pages and the root bucket.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
 }
 
 /// Opens the key-value store in the directory `snap`; `None` if it is missing or empty. The inner
 /// error says why nothing in it can be read.
-pub fn open(fs: &dyn Fs, snap: &Path) -> Result<Option<Result<Database, Box<Fault>>>, StoreError> {
+pub fn open(
+    fs: &dyn Fs,
+    snap: &Path,
+) -> Result<Option<Result<Database, Box<Finding>>>, StoreError> {
     let path = snap.join(NAME);
     match metadata(fs, &path)? {
         Some(found) if found.kind == FileKind::File && found.size_bytes > 0 => {
@@ -117,7 +118,7 @@ pub fn was_received(fs: &dyn Fs, snap: &Path, index: u64) -> Result<bool, StoreE
 }
 
 /// Like [`open`], for the file at `path`.
-pub fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>>, StoreError> {
+pub fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Finding>>, StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
     let name: Arc<Path> = Arc::from(path);
@@ -469,7 +470,7 @@ impl Database {
     /// far it has come. `None` if `progress` cancelled the check.
     pub fn check(
         &self,
-        faults: &mut Vec<Fault>,
+        faults: &mut Vec<Finding>,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<(u64, Option<StateMark>)>, StoreError> {
         let is_compared = false;
@@ -482,7 +483,7 @@ impl Database {
         &self,
         rows: &mut Rows,
         is_compared: bool,
-        faults: &mut Vec<Fault>,
+        faults: &mut Vec<Finding>,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<(u64, Option<StateMark>)>, StoreError> {
         let compaction = |key| {
@@ -516,7 +517,7 @@ impl Database {
             let found =
                 format!("{} more errors in the references between pages", found.unreported_faults);
             faults.push(
-                fault_with_message(Code::DAMAGED_DATABASE, found)
+                Finding::note(Code::DAMAGED_DATABASE, found)
                     .at(self.pages.place(0, self.size_bytes())),
             );
         }
@@ -544,7 +545,7 @@ impl Database {
     /// Such a store does not list the member that wrote the log, even though the store's applied
     /// index is at or after the entry that added this member. `None` if nothing shows that the
     /// store is foreign. The fault has an index only if the files also prove that etcd would lack writes.
-    pub fn fault_if_foreign(&self, log: &Log) -> Result<Option<Fault>, StoreError> {
+    pub fn fault_if_foreign(&self, log: &Log) -> Result<Option<Finding>, StoreError> {
         let member = log.replay.metadata.map_or(0, |metadata| metadata.node);
         let (id, applied) = (format!("{member:x}"), self.applied.unwrap_or_default());
         if member == 0 || self.knows_member(member) || self.members.is_empty() {
@@ -575,7 +576,7 @@ impl Database {
              was never part of it",
             self.path().display()
         );
-        let fault = fault_with_expected(
+        let fault = Finding::expecting(
             Code::DOUBTFUL_MEMBERS,
             message,
             format!("member {id}"),
@@ -604,7 +605,7 @@ impl Database {
     /// after the log's commit index `commit`. The second case is not damage: etcd does not sync a
     /// record that only changes the commit index. `None` if the applied index is unknown, or is not
     /// above `commit`.
-    pub fn fault_if_ahead(&self, commit: u64, last: u64) -> Option<Fault> {
+    pub fn fault_if_ahead(&self, commit: u64, last: u64) -> Option<Finding> {
         let applied = self.applied.filter(|applied| *applied > commit)?;
         let (message, limit, severity) = match applied > last {
             true => {
@@ -626,7 +627,7 @@ impl Database {
         };
         let found = Some(applied.to_string());
         let fault =
-            fault_with_expected(Code::STATE_MISMATCH, message, format!("at most {limit}"), found);
+            Finding::expecting(Code::STATE_MISMATCH, message, format!("at most {limit}"), found);
         let fault = fault.at_index(LogIndex(applied)).as_severity(severity);
         Some(fault.at(self.pages.place(0, self.size_bytes())))
     }

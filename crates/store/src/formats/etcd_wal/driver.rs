@@ -9,7 +9,6 @@ use crate::formats::etcd_wal::format::SegmentName;
 use crate::formats::etcd_wal::read::OtherFiles;
 use crate::formats::etcd_wal::{EtcdWalSalvage, EtcdWalStore, PROFILE, is_segment, segment_paths};
 use crate::salvage::Salvage;
-use raftlog_model::Finding;
 use raftlog_vfs::{Fs, Held};
 
 pub(crate) struct EtcdWalDriver;
@@ -72,12 +71,9 @@ impl Driver for EtcdWalDriver {
         Ok(Box::new(store))
     }
 
-    fn open_for_check(
-        &self,
-        opening: &mut Opening<'_>,
-    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
+    fn open_for_check(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         if opening.options.live || opening.options.alone {
-            return self.open_or_find(opening);
+            return self.open(opening);
         }
         let (fs, path, lock) = (opening.fs, opening.store, lock_out_etcd(opening)?);
         let store = EtcdWalStore::open_and_report_foreign_segments(
@@ -88,7 +84,7 @@ impl Driver for EtcdWalDriver {
             opening.watch,
         )?;
         opening.evidence.extend(store.evidence());
-        Ok(Ok(Box::new(store)))
+        Ok(Box::new(store))
     }
 
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {

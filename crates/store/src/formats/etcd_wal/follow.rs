@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::follow::{Follow, FollowVisit, POLLS_BEFORE_DAMAGE, PollOutcome};
-use crate::api::{StoreError, fault_with_message, indexes, io_error};
+use crate::api::{StoreError, indexes, io_error};
 use crate::formats::etcd_wal::format::{
     CHECKSUM, ENTRY, EntryParts, METADATA, SNAPSHOT, STATE, SegmentName, SnapshotRecord,
 };
@@ -30,7 +30,7 @@ use crate::formats::etcd_wal::tail;
 use crate::io::files::metadata;
 use crate::io::window::Source;
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place, Severity};
+use raftlog_model::{Code, FaultKind, Finding, GroupId, IndexRange, LogIndex, Place, Severity};
 use raftlog_vfs::{Fs, OpenMode, VfsFile};
 
 /// An open file with its identity, which distinguishes it from a later file with the same path.
@@ -275,7 +275,7 @@ impl EtcdWalFollower {
                 expected: "a valid record of type 1 to 5".to_owned(),
                 found: format!("invalid data of type {}", frame.kind),
             };
-            return Ok(visit_fault(Fault::new(Code::DAMAGE, kind).at(place()), visit));
+            return Ok(visit_fault(Finding::new(Code::DAMAGE, kind).at(place()), visit));
         };
         if parts.index <= self.position.start {
             return Ok(Continue(()));
@@ -292,7 +292,7 @@ impl EtcdWalFollower {
     }
 
     /// The fault for missing entries. They are lost, unless a snapshot from a leader covers them.
-    fn hole_fault(&self, first: u64, last: u64) -> Fault {
+    fn hole_fault(&self, first: u64, last: u64) -> Finding {
         if self.snapshot_index < last {
             return missing_entries_fault(first, last);
         }
@@ -301,7 +301,7 @@ impl EtcdWalFollower {
             "the log is missing {missing}, which a snapshot up to {} covers",
             self.snapshot_index
         );
-        fault_with_message(Code::HOLE, found).at_index(LogIndex(first)).as_severity(Severity::Info)
+        Finding::note(Code::HOLE, found).at_index(LogIndex(first)).as_severity(Severity::Info)
     }
 
     /// Moves to the next segment, if its first record continues the log.
@@ -338,7 +338,7 @@ fn guard_of(source: &Source, at: u64) -> Result<Vec<u8>, StoreError> {
     Ok(bytes)
 }
 
-fn visit_fault(fault: Fault, visit: &mut FollowVisit<'_>) -> ControlFlow<()> {
+fn visit_fault(fault: Finding, visit: &mut FollowVisit<'_>) -> ControlFlow<()> {
     visit(&GroupId::Unnamed, Err(Box::new(fault.in_group(&GroupId::Unnamed))))
 }
 

@@ -310,7 +310,7 @@ impl Metadata {
     ///
     /// # Errors
     /// When `bytes` is not a valid metadata message.
-    pub fn read(bytes: &[u8]) -> Result<Metadata, InvalidMessage> {
+    pub(crate) fn read(bytes: &[u8]) -> Result<Metadata, InvalidMessage> {
         let [node, cluster, _] = first_three_integers(bytes, 3)?;
         Ok(Metadata { node, cluster })
     }
@@ -330,7 +330,7 @@ pub struct State {
 impl State {
     /// Parses the data of a state record. Fails if the message has a field 4, because it is then
     /// really an entry whose record type was changed.
-    pub fn read(bytes: &[u8]) -> Result<State, InvalidMessage> {
+    pub(crate) fn read(bytes: &[u8]) -> Result<State, InvalidMessage> {
         let [term, vote, commit] = first_three_integers(bytes, 4)?;
         Ok(State { term, vote, commit })
     }
@@ -400,7 +400,7 @@ fn read_fields(
 
 /// Whether a file that begins with `head` is a segment. A segment begins with a checksum record and
 /// a metadata record. Finding either is enough, because the other may be damaged.
-pub fn is_segment(head: &[u8]) -> bool {
+pub(crate) fn is_segment(head: &[u8]) -> bool {
     /// Offset of the metadata record. The checksum record before it takes a 16-byte frame.
     const METADATA_AT: usize = 16;
     let is_record = |frame: &[u8], kind: u64, sizes: Range<usize>| {

@@ -2,7 +2,7 @@
 //! agrees with its snapshot markers. A marker is a record that states which entries a snapshot
 //! covers; the snapshot itself is a separate file.
 
-use crate::api::{OpeningWatch, StoreError, fault_with_expected, indexes};
+use crate::api::{OpeningWatch, StoreError, indexes};
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::frames::{EntryFrames, Frames, Stop};
 use crate::formats::etcd_wal::replay::{
@@ -10,7 +10,7 @@ use crate::formats::etcd_wal::replay::{
 };
 use crate::formats::etcd_wal::segments::Segment;
 use crate::io::sparse_index::{FilePosition, Hole, PieceFacts, Pieces, Walk};
-use raftlog_model::{Code, Entry, Fault, IndexRange, LogIndex, Place, Term};
+use raftlog_model::{Code, Entry, Finding, IndexRange, LogIndex, Place, Term};
 
 /// How many of the newest markers are compared with the terms of their entries.
 const MARKERS_COMPARED: usize = 64;
@@ -93,7 +93,7 @@ impl Log {
     pub fn walk<'s>(
         &'s self,
         range: IndexRange,
-        faults: &'s [Fault],
+        faults: &'s [Finding],
     ) -> Walk<'s, EntryFacts, EntryFrames<'s>> {
         Walk::new(EntryFrames::new(&self.segments), &self.entries, faults, range)
     }
@@ -136,7 +136,7 @@ impl Log {
     /// the same index. `start` is the last index of the snapshot that etcd starts from. Entries up
     /// to `start` are not compared, because uncommitted entries stay in the files even after a
     /// leader's snapshot replaces them.
-    pub fn contradictions(&self, start: u64) -> Result<Vec<Fault>, StoreError> {
+    pub fn contradictions(&self, start: u64) -> Result<Vec<Finding>, StoreError> {
         let mut faults = Vec::new();
         let mut newer: Option<&LocatedMarker> = None;
         for marker in self.committed_snapshot_markers().rev().take(MARKERS_COMPARED) {
@@ -155,9 +155,9 @@ impl Log {
             );
             let found = entry.map(|found| format!("term {found}"));
             let fault =
-                fault_with_expected(Code::TERM_MISMATCH, message, format!("term {term}"), found);
+                Finding::expecting(Code::TERM_MISMATCH, message, format!("term {term}"), found);
             let fault = fault.at_index(LogIndex(index)).at_term(Term(term));
-            faults.push(Fault { place: self.place(marker.position), ..fault });
+            faults.push(Finding { place: self.place(marker.position), ..fault });
         }
         Ok(faults)
     }
@@ -170,7 +170,7 @@ impl Log {
     /// A hole below `start` does not affect a server, because the log is complete after `start`. It
     /// is reported anyway, because it shows that a record is damaged. No checksum covers the type
     /// of a record, so an entry whose type was changed can go missing without a checksum error.
-    pub fn holes(&self, start: Option<u64>) -> Vec<Fault> {
+    pub fn holes(&self, start: Option<u64>) -> Vec<Finding> {
         let markers = &self.replay.markers;
         // If there were very many markers, the oldest ones were dropped, and those may have covered
         // any hole before the first marker that was kept.
@@ -187,7 +187,7 @@ impl Log {
         let holes = self.entries.hole_before_first(first).into_iter();
         let holes =
             holes.chain(self.entries.holes().filter(is_wanted)).filter(|hole| !is_covered(hole));
-        let fault = |Hole { first, last, next }| Fault {
+        let fault = |Hole { first, last, next }| Finding {
             place: self.place(next),
             ..missing_entries_fault(first, last)
         };
@@ -196,10 +196,10 @@ impl Log {
 }
 
 /// The fault for missing entries that no snapshot covers.
-pub fn missing_entries_fault(first: u64, last: u64) -> Fault {
+pub fn missing_entries_fault(first: u64, last: u64) -> Finding {
     let missing = indexes(first, last).map(IndexRange::words).unwrap_or_default();
     let message = format!("the log is missing {missing}, and records no snapshot up to {last}");
     let expected = format!("entry {first}, or the marker of a snapshot up to {last}");
     let found = format!("entry {}", last.saturating_add(1));
-    fault_with_expected(Code::DAMAGE, message, expected, Some(found)).at_index(LogIndex(first))
+    Finding::expecting(Code::DAMAGE, message, expected, Some(found)).at_index(LogIndex(first))
 }

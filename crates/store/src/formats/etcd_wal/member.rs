@@ -29,7 +29,7 @@ use crate::formats::etcd_wal::tail::has_zero_sector;
 use crate::formats::etcd_wal::voters::{Configurations, may_be_only_rows, voters_for};
 use crate::io::files::metadata;
 use raftlog_model::remedy::{Loss, LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
-use raftlog_model::{FaultKind, Finding, IndexRange, LogIndex, Place, Rule, Severity, Term};
+use raftlog_model::{Code, FaultKind, Finding, IndexRange, LogIndex, Place, Severity, Term};
 use raftlog_vfs::{Fs, parent_of};
 
 /// etcd's message if the key-value store is older than the snapshot.
@@ -56,7 +56,7 @@ pub const REFUSALS: &[Refusal] = &[
 
 /// The command that creates a new etcd member from an existing member's key-value store. According
 /// to the changelogs, `etcdutl` was added in 3.5, and `etcdctl` kept this command through 3.5.
-pub fn etcd_restore(release: Release) -> &'static str {
+pub(crate) fn etcd_restore(release: Release) -> &'static str {
     match release < Release(3, 5, 0) {
         true => "ETCDCTL_API=3 etcdctl snapshot restore",
         false => "etcdutl snapshot restore",
@@ -107,19 +107,19 @@ impl MemberFiles {
                             database.path(),
                             WithoutBackup::MoveAway,
                         );
-                        (None, vec![Finding::from(fault).with_remedy(remedy)])
+                        (None, vec![fault.with_remedy(remedy)])
                     }
                     None => {
-                        let faults = database.faults.iter().cloned().map(Finding::from).collect();
+                        let faults = database.faults.clone();
                         (Some(database), faults)
                     }
                 }
             }
-            Some(Err(fault)) => (None, vec![Finding::from(*fault)]),
+            Some(Err(fault)) => (None, vec![*fault]),
             None => (None, Vec::new()),
         };
         let applied = database.as_ref().and_then(|database| database.applied);
-        let is_foreign = faults.iter().any(|fault| fault.code == Rule::DOUBTFUL_MEMBERS);
+        let is_foreign = faults.iter().any(|fault| fault.code == Code::DOUBTFUL_MEMBERS);
         let is_damaged = !faults.is_empty() && !is_foreign && applied.is_none();
         let wrong_index = match &database {
             Some(database) => changed_applied_index(database, log)?,
@@ -195,7 +195,7 @@ impl MemberFiles {
         if start.has_no_snap_file() {
             let is_examined = with_database && (snap.is_some() || is_in_member);
             start.is_state_lost = is_examined && !member.has_state(start.index())?;
-            faults.extend((!is_examined).then(|| start.unseen_snapshot_fault().into()));
+            faults.extend((!is_examined).then(|| start.unseen_snapshot_fault()));
         }
         let applied_entries = member.applied_entries()?;
         if applied_entries.is_some() {
@@ -227,7 +227,7 @@ pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
 fn log_alone_note(dir: &Path) -> Finding {
     let found = "this log needs a key-value store, but there is no snap directory next to it.\nIf \
         etcd runs with --wal-dir, give raftlog the data directory and the same flag";
-    Finding::note(Rule::UNSEEN_SNAPSHOT, found).at(place_of(dir))
+    Finding::note(Code::UNSEEN_SNAPSHOT, found).at(place_of(dir))
 }
 
 /// Whether a segment was written by etcd 3.6 or older. Those releases always store the entry type;
@@ -267,12 +267,12 @@ pub fn cut_segment(torn: &Finding) -> Finding {
 #[doc(hidden)]
 pub fn snapshot_beyond_log(finding: &Finding) -> Option<LogIndex> {
     let is_of_snapshot = finding.file()?.extension()? == "snap";
-    if is_of_snapshot && finding.code == Rule::STATE_MISMATCH { finding.index } else { None }
+    if is_of_snapshot && finding.code == Code::STATE_MISMATCH { finding.index } else { None }
 }
 
 /// Whether [`cut_segment`] made this finding. No other torn record needs a repair.
 pub fn is_cut_segment(finding: &Finding) -> bool {
-    finding.code == Rule::TORN_WRITE && matches!(finding.remedy(), Some(Remedy::Repair(_)))
+    finding.code == Code::TORN_WRITE && matches!(finding.remedy(), Some(Remedy::Repair(_)))
 }
 
 /// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup
@@ -302,7 +302,7 @@ pub fn torn_record_warning(
              remove the record when they start",
             refusal.releases, refusal.effect
         );
-        Finding::note(Rule::REFUSED_DATA, found)
+        Finding::note(Code::REFUSED_DATA, found)
             .at(newest.source.rest(at))
             .with_remedy(Remedy::Repair(effect))
     }))
@@ -355,7 +355,7 @@ impl Member<'_> {
     fn mark_replayable_commit(&self, findings: &mut [Finding]) -> Result<(), StoreError> {
         let Some(database) = self.database else { return Ok(()) };
         for finding in findings.iter_mut().filter(|it| it.severity == Severity::Warning) {
-            let is_of_meta = [Rule::OLDER_COMMIT, Rule::DAMAGED_DATABASE].contains(&finding.code)
+            let is_of_meta = [Code::OLDER_COMMIT, Code::DAMAGED_DATABASE].contains(&finding.code)
                 && finding.place.as_ref().is_some_and(|it| database.is_in_unused_meta(it));
             // A defragmentation copies the applied index last, so a store that has one is complete.
             if is_of_meta && self.can_replay_after(self.applied())? {
@@ -457,7 +457,7 @@ impl Member<'_> {
             }
             _ => return Ok(None),
         };
-        let finding = Finding::note(Rule::HARMFUL_START, message).as_severity(severity);
+        let finding = Finding::note(Code::HARMFUL_START, message).as_severity(severity);
         Ok(Some(finding.at(place_of(&self.snap.join(db::NAME))).with_remedy(self.restoring(start))))
     }
 
@@ -527,7 +527,7 @@ impl Member<'_> {
         let path = self.snap.join(db::NAME);
         let message = format!("the key-value store {} is damaged", path.display());
         let fault =
-            Finding::expecting(Rule::STATE_MISMATCH, message, "an intact store, or none", None);
+            Finding::expecting(Code::STATE_MISMATCH, message, "an intact store, or none", None);
         fault.at(place_of(&path)).with_remedy(Remedy::MoveAway(Obstacle::EtcdStore, vec![path]))
     }
 
@@ -555,7 +555,7 @@ impl Member<'_> {
              etcd{releases} does not start with such a store (\"{STATE_TOO_OLD}\")"
         );
         let fault =
-            Finding::expecting(Rule::STATE_MISMATCH, message, format!("{newest} or more"), found);
+            Finding::expecting(Code::STATE_MISMATCH, message, format!("{newest} or more"), found);
         let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
         Ok(fault.at(place).at_index(LogIndex(newest)))
     }
@@ -597,7 +597,7 @@ impl Member<'_> {
         let replaced = self.log.replaced_up_to().unwrap_or(start.index());
         let first = self.complete_after().max(replaced).max(past.unwrap_or_default());
         match self.log.segments.first().and(indexes(first, self.last_index())) {
-            Some(enough) => from_backup_and_log(&store, enough, loses).released_as(general),
+            Some(enough) => from_backup_and_log(&store, enough, loses).into(),
             None => general,
         }
     }
@@ -674,7 +674,7 @@ impl Member<'_> {
         let found = format!(
             "the log begins after a snapshot up to {marker}, whose .snap file is {what}: {words}"
         );
-        let fault = Finding::note(Rule::BROKEN_SNAPSHOT, found)
+        let fault = Finding::note(Code::BROKEN_SNAPSHOT, found)
             .at_index(LogIndex(marker))
             .as_severity(severity);
         let fault = match damaged {

@@ -48,15 +48,16 @@ use crate::api::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
 
 pub(crate) use auth::Grants;
-pub(crate) use db::is_etcd_database;
-pub(crate) use db::{Database, open_file as open_database};
+pub(crate) use db::{Database, is_etcd_database, open_file as open_database};
 pub(crate) use driver::EtcdWalDriver;
-pub use format::{Metadata, is_segment};
+pub use format::Metadata;
+pub(crate) use format::is_segment;
 pub(crate) use hidden::LogDirectories;
 #[doc(hidden)]
 pub use hidden::has_segments;
+pub(crate) use member::etcd_restore;
+pub use member::snapshot_beyond_log;
 pub(crate) use member::{REFUSALS, is_cut_segment, reads_snap_files};
-pub use member::{etcd_restore, snapshot_beyond_log};
 pub(crate) use misplaced::misplaced_leaves;
 #[doc(hidden)]
 pub use past::SnapshotSigns;
@@ -66,8 +67,7 @@ pub use procedures::AFTER_GOING_BACK;
 pub use procedures::{BEFORE_UPGRADE, RESTORE_FILE, START_FROM_COPY};
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
-pub use salvage::{EtcdWalSalvage, store_without_log};
-pub(crate) use salvage::{LoneStore, lone_store, store_in_file};
+pub(crate) use salvage::{EtcdWalSalvage, LoneStore, lone_store, store_in_file};
 pub use saved::{EtcdctlBackup, read_etcdctl_backup};
 #[doc(hidden)]
 pub use saved::{SavedStore, check_etcdctl_backup};
@@ -77,16 +77,13 @@ pub(crate) use start::{SNAP_DIR, snap_dir};
 pub use usage::{KeyValueFile, Measured, StoredRevision};
 pub(crate) use values::{Alarm, Change, alarms, revision_of};
 
-#[doc(hidden)]
-pub use crate::compat::etcd_wal::*;
-
 /// The stable key for the member id.
 pub const NODE_ID_KEY: &[u8] = b"etcd.node_id";
 /// The stable key for the cluster id.
-pub const CLUSTER_ID_KEY: &[u8] = b"etcd.cluster_id";
+pub(crate) const CLUSTER_ID_KEY: &[u8] = b"etcd.cluster_id";
 
 /// What etcd's log can hold.
-pub static PROFILE: Profile = Profile {
+pub(crate) static PROFILE: Profile = Profile {
     format: Format::EtcdWal,
     schema: "etcd-wal",
     holds: Holds {

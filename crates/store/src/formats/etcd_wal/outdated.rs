@@ -21,7 +21,7 @@ use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::Change;
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{EntryKind, Finding, LogIndex, Rule, Severity, Term};
+use raftlog_model::{Code, EntryKind, Finding, LogIndex, Severity, Term};
 use raftlog_vfs::{Fs, parent_of};
 
 /// The term of the entries that found a cluster, and of the snapshot that a restore writes.
@@ -73,7 +73,7 @@ pub fn log_from_before_restore(
         wal.display(),
         replayed.words()
     );
-    let finding = Finding::note(Rule::HARMFUL_START, found).as_severity(Severity::Error);
+    let finding = Finding::note(Code::HARMFUL_START, found).as_severity(Severity::Error);
     Ok(Some(finding.at(place_of(&store))))
 }
 
@@ -96,7 +96,7 @@ pub fn log_of_unknown_restore(
             "the key-value store has applied nothing since it was restored, so the log, which changes keys \
              from entry {index} on, may be from before that restore"
         );
-        let finding = Finding::note(Rule::HARMFUL_START, found).at(place_of(&database.path()));
+        let finding = Finding::note(Code::HARMFUL_START, found).at(place_of(&database.path()));
         finding.at_index(index).with_remedy(Remedy::from(start_or_restore_again()))
     }))
 }
@@ -245,7 +245,7 @@ pub fn snapshots_beyond_log(
     };
     let expected = format!("a log that extends to {}", newest.index);
     let finding =
-        Finding::expecting(Rule::STATE_MISMATCH, message, expected, Some(last.to_string()));
+        Finding::expecting(Code::STATE_MISMATCH, message, expected, Some(last.to_string()));
     let finding = finding.at(place_of(&newest.path)).at_index(LogIndex(newest.index));
     Ok(Some(finding.as_severity(severity).with_remedy(remedy)))
 }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use crate::api::follow::Follow;
 use crate::api::{
-    Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogOrigin,
-    LogSource, OpeningWatch, Profile, Reach, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store,
-    StoreError, StoreFile, fault_with_message, reject_named_group,
+    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogOrigin, LogSource,
+    OpeningWatch, Profile, Reach, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
+    StoreFile, reject_named_group,
 };
 use crate::formats::etcd_wal::changed::{PutReader, Puts, Rows, ValueCheck};
 use crate::formats::etcd_wal::copied::unforced_copy;
@@ -30,9 +30,8 @@ use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE, auth, setti
 use crate::io::sparse_index::FilePosition;
 use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{
-    ByteOrder, Candidate, Code, Fault, FaultKind, Finding, GroupId, HardState, IndexRange, LogId,
-    LogIndex, LogState, Order, Place, Rule, Server, Severity, SharedBytes, StableMap, StableValue,
-    Term, Vote,
+    ByteOrder, Candidate, Code, FaultKind, Finding, GroupId, HardState, IndexRange, LogId,
+    LogIndex, LogState, Place, Server, Severity, SharedBytes, StableMap, StableValue, Term, Vote,
 };
 use raftlog_vfs::{Fs, Held, parent_of};
 
@@ -63,9 +62,6 @@ pub struct EtcdWalStore {
     start: Start,
     database: Option<Database>,
     findings: Vec<Finding>,
-    /// The same as faults. Those found while reading the records come first, because `log.entries`
-    /// refers to them by position.
-    faults: Vec<Fault>,
     for_damaged_store: Remedy,
     /// See [`MemberFiles::applied_entries`].
     applied_entries: Option<IndexRange>,
@@ -84,7 +80,7 @@ impl EtcdWalStore {
     ///
     /// # Errors
     /// `NotFound` if there is no segment, `Stopped` if `watch` stops it, and any error from reading
-    /// the files. Damage is not an error: [`Store::opening_faults`] returns it.
+    /// the files. Damage is not an error: [`Store::opening_findings`] returns it.
     pub fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -101,7 +97,7 @@ impl EtcdWalStore {
     ///
     /// # Errors
     /// As [`EtcdWalStore::open`].
-    pub fn open_live(
+    pub(crate) fn open_live(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         alone: bool,
@@ -136,7 +132,7 @@ impl EtcdWalStore {
     ) -> Result<EtcdWalStore, StoreError> {
         let (segments, foreign) = open_segments(fs, dir)?;
         let mut store = EtcdWalStore::from_segments(fs, dir, (segments, other_files), lock, watch)?;
-        for finding in foreign.into_iter().map(Finding::from) {
+        for finding in foreign.into_iter() {
             let files = finding.file().map(Path::to_owned).into_iter().collect();
             store.add(finding.with_remedy(Remedy::MoveAway(Obstacle::ForeignSegment, files)));
         }
@@ -146,7 +142,7 @@ impl EtcdWalStore {
     /// Whether the newest segment is damaged (R115).
     fn has_damage_in_newest_segment(&self) -> bool {
         let newest = self.end().file;
-        let damage = self.faults.iter().filter(|fault| fault.code == Code::DAMAGE);
+        let damage = self.findings.iter().filter(|fault| fault.code == Code::DAMAGE);
         damage
             .filter_map(|fault| self.position_of_fault(fault))
             .any(|position| position.file == newest)
@@ -200,14 +196,14 @@ impl EtcdWalStore {
                 "the log begins after a snapshot up to {snapshot_index}.\netcd then needs a segment \
                  whose name contains this index or a lower one, and there is none"
             );
-            faults.push(fault_with_message(Code::REFUSED_DATA, found).as_severity(Severity::Error));
+            faults.push(Finding::note(Code::REFUSED_DATA, found).as_severity(Severity::Error));
         }
         let covered = log.segments.get(..first.unwrap_or_default()).unwrap_or_default();
         faults
             .iter_mut()
             .filter(|fault| is_damage(fault))
             .for_each(|fault| mention_snapshot(fault, covered));
-        let mut findings: Vec<Finding> = faults.into_iter().map(Finding::from).collect();
+        let mut findings = faults;
         if let Some(torn) =
             findings.iter_mut().take(of_records).next_back().filter(|_| is_torn && log.was_cut())
         {
@@ -216,9 +212,7 @@ impl EtcdWalStore {
         findings.splice(of_records..of_records, torn.flatten());
         findings.extend(of_member);
         if reads_all {
-            findings.extend(
-                leftovers(fs.as_ref(), dir, snap.as_deref())?.into_iter().map(Finding::from),
-            );
+            findings.extend(leftovers(fs.as_ref(), dir, snap.as_deref())?);
         }
         let files = log.segments.iter().map(|segment| StoreFile {
             path: segment.source.path.to_path_buf(),
@@ -233,7 +227,6 @@ impl EtcdWalStore {
             start,
             database,
             findings: Vec::new(),
-            faults: Vec::new(),
             for_damaged_store,
             applied_entries,
             puts: puts.zip(applied_entries).and_then(|(puts, applied)| puts.finish(applied)),
@@ -251,7 +244,6 @@ impl EtcdWalStore {
 
     fn add(&mut self, finding: Finding) {
         let finding = self.with_store_remedy(finding);
-        self.faults.push(Fault::from(&finding));
         self.findings.push(finding);
     }
 
@@ -263,9 +255,9 @@ impl EtcdWalStore {
         level: Level,
         is_compared: bool,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
+    ) -> Result<Checked, StoreError> {
         let counts = self.log.replay.counts;
-        let mut faults = self.faults.clone();
+        let mut faults = self.findings.clone();
         faults.extend(self.unfinished_write_fault()?);
         faults.extend(self.missing_next_segment());
         let (mut checked_bytes, mut state) = (counts.frame_bytes, None);
@@ -304,7 +296,7 @@ impl EtcdWalStore {
             (checked_bytes, state) = (checked_bytes.saturating_add(read), mark);
         }
         let _too_late_to_stop = progress(checked_bytes);
-        let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it.into()));
+        let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it));
         let mut findings: Vec<Finding> =
             self.findings.iter().cloned().chain(later).chain(changed).collect();
         self.without_damaged_store(&mut findings);
@@ -318,7 +310,7 @@ impl EtcdWalStore {
         }
         let fs = self.fs.as_ref();
         findings.extend(database.and_then(|it| v2::note(fs, it, &self.log, &self.start)));
-        Ok(Examined {
+        Ok(Checked {
             findings,
             checked_bytes,
             state,
@@ -348,7 +340,7 @@ impl EtcdWalStore {
     /// Takes back every remedy that rests on the key-value store, if one of `findings` condemns it.
     fn without_damaged_store(&self, findings: &mut [Finding]) {
         let is_damage =
-            |it: &Finding| it.code == Rule::DAMAGED_DATABASE && self.is_error_in_store(it);
+            |it: &Finding| it.code == Code::DAMAGED_DATABASE && self.is_error_in_store(it);
         if !findings.iter().any(is_damage) {
             return;
         }
@@ -367,7 +359,7 @@ impl EtcdWalStore {
     }
 
     /// Where the log begins, and which index the key-value store has applied, one line each.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let applied = self.database.as_ref().and_then(|database| database.applied);
         let applied = applied.map(|applied| {
             format!("the key-value store {} has applied entries up to {applied}", db::NAME)
@@ -382,8 +374,7 @@ impl EtcdWalStore {
     /// The fault for a key-value store that has applied more entries than the log holds or marks as
     /// committed.
     pub(super) fn database_ahead_finding(&self, database: &Database) -> Option<Finding> {
-        let finding =
-            Finding::from(database.fault_if_ahead(self.log.commit_index(), self.last().0)?);
+        let finding = database.fault_if_ahead(self.log.commit_index(), self.last().0)?;
         let remedy = finding.is_error().then_some(Remedy::Repair(RepairEffect::Decides));
         Some(finding.in_group(&GroupId::Unnamed).with_remedy(remedy))
     }
@@ -404,13 +395,13 @@ impl EtcdWalStore {
             && follows_start
             && start <= commit
             && commit <= self.last()
-            && !self.faults.iter().any(is_damage)
+            && !self.findings.iter().any(is_damage)
             && self.log.holes(None).is_empty()
     }
 
     pub(super) fn first_damage(&self) -> Option<FilePosition> {
         let holes = self.log.holes(None);
-        let damage = self.faults.iter().chain(&holes).filter(|fault| is_damage(fault));
+        let damage = self.findings.iter().chain(&holes).filter(|fault| is_damage(fault));
         // The list of faults is capped, but it keeps the earliest ones and so includes the first.
         damage.filter_map(|fault| self.position_of_fault(fault)).min()
     }
@@ -432,7 +423,7 @@ impl EtcdWalStore {
 
     /// Warns that a later segment may be missing (R116): the newest one is so large that etcd would
     /// have begun another, and no reserved space follows its records.
-    pub(super) fn missing_next_segment(&self) -> Option<Fault> {
+    pub(super) fn missing_next_segment(&self) -> Option<Finding> {
         let (newest, others) = self.log.segments.split_last()?;
         let size_bytes = newest.source.size_bytes;
         // The log does not store the size limit at which etcd begins another segment, so the limit
@@ -450,7 +441,7 @@ impl EtcdWalStore {
             a new segment whenever one is full. A removed segment would have contained later \
             entries and perhaps another vote";
         let fault =
-            fault_with_message(Code::MISSING_FILES, found).at(newest.source.place(size_bytes, 0));
+            Finding::note(Code::MISSING_FILES, found).at(newest.source.place(size_bytes, 0));
         Some(fault.in_group(&GroupId::Unnamed).as_severity(Severity::Warning))
     }
 
@@ -461,7 +452,7 @@ impl EtcdWalStore {
     }
 
     /// Position of a fault in the segments.
-    pub(super) fn position_of_fault(&self, fault: &Fault) -> Option<FilePosition> {
+    pub(super) fn position_of_fault(&self, fault: &Finding) -> Option<FilePosition> {
         self.position_of(fault.place.as_ref()?)
     }
 
@@ -475,7 +466,7 @@ impl EtcdWalStore {
     /// log ends with entries whose term is above the saved term, that record is missing: the write
     /// was not completed, and the entries were never acknowledged. The fault points to the first of
     /// these entries.
-    pub(super) fn unfinished_write_fault(&self) -> Result<Option<Fault>, StoreError> {
+    pub(super) fn unfinished_write_fault(&self) -> Result<Option<Finding>, StoreError> {
         let term = self.log.replay.state.map_or(0, |state| state.term);
         let last = self.last();
         if self.log.term_of(last.0)?.is_none_or(|found| found.0 <= term) {
@@ -493,7 +484,7 @@ impl EtcdWalStore {
         };
         let entries = IndexRange::new(first, last).map(IndexRange::words).unwrap_or_default();
         let found = format!("the last write is incomplete: it did not save the term of {entries}");
-        let fault = fault_with_message(Code::TORN_WRITE, found)
+        let fault = Finding::note(Code::TORN_WRITE, found)
             .at_index(first)
             .at(place)
             .in_group(&GroupId::Unnamed);
@@ -524,7 +515,11 @@ impl EtcdWalStore {
 
 /// Finds the faults that reading the records did not reveal, such as misnamed segments and holes.
 /// `known` holds the faults found while reading the records.
-fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fault>, StoreError> {
+fn log_faults(
+    log: &Log,
+    known: &[Finding],
+    snapshot_index: u64,
+) -> Result<Vec<Finding>, StoreError> {
     let (segments, ends) = (&log.segments, &log.replay.ends);
     let mut faults = Vec::new();
     let misnumbered = number_faults(segments, ends);
@@ -537,25 +532,24 @@ fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fau
     faults.extend(log.holes(Some(snapshot_index)));
     let more = log.replay.counts.more_faults;
     faults.extend(
-        (more > 0)
-            .then(|| fault_with_message(Code::DAMAGE, format!("{more} more damaged records"))),
+        (more > 0).then(|| Finding::note(Code::DAMAGE, format!("{more} more damaged records"))),
     );
     Ok(faults)
 }
 
 /// Extends the message of `fault` if it is in one of the `covered` segments, whose entries are all
 /// in a snapshot. Such damage loses nothing, but still keeps the server from starting.
-fn mention_snapshot(fault: &mut Fault, covered: &[Segment]) {
+fn mention_snapshot(fault: &mut Finding, covered: &[Segment]) {
     let file = fault.place.as_ref().map(|place| &place.file);
     if covered.iter().any(|segment| Some(&segment.source.path) == file) {
         let message = format!(
             "{}; a snapshot covers all entries of this segment, but etcd 3.4.8 and later reads \
              every segment when it starts, and fails with \"crc mismatch\" while this segment is \
              present",
-            fault.kind
+            fault.facts
         );
-        let expected = fault.kind.expected().unwrap_or_default();
-        fault.kind = FaultKind::Broken { message, expected, found: fault.kind.found() };
+        let expected = fault.facts.expected().unwrap_or_default();
+        fault.facts = FaultKind::Broken { message, expected, found: fault.facts.found() };
     }
 }
 
@@ -598,47 +592,39 @@ impl LogSource for EtcdWalStore {
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
         reject_named_group(&self.dir, group)?;
-        Ok(Box::new(self.log.walk(range, &self.faults).entries()))
+        Ok(Box::new(self.log.walk(range, &self.findings).entries()))
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
         reject_named_group(&self.dir, group)?;
-        Ok(Box::new(self.log.walk(range, &self.faults)))
+        Ok(Box::new(self.log.walk(range, &self.findings)))
     }
 
     fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
         reject_named_group(&self.dir, group)?;
-        Ok(Box::new(self.log.walk(range, &self.faults).runs()))
+        Ok(Box::new(self.log.walk(range, &self.findings).runs()))
     }
 }
 
 impl RecordScan for EtcdWalStore {
     fn scan(&self, visit: &mut dyn FnMut(Record) -> ControlFlow<()>) -> Result<(), StoreError> {
-        let damage = self.faults.iter().filter(|fault| is_damage(fault));
-        let frame =
-            |fault: &Fault| Some((self.position_of_fault(fault)?, fault.place.as_ref()?.len_bytes));
+        let damage = self.findings.iter().filter(|fault| is_damage(fault));
+        let frame = |fault: &Finding| {
+            Some((self.position_of_fault(fault)?, fault.place.as_ref()?.len_bytes))
+        };
         let mut damaged: Vec<_> = damage.filter_map(frame).collect();
-        damaged.order();
+        damaged.sort();
         scan(&self.log, self.start.index(), &damaged, visit)
     }
 }
 
 impl Store for EtcdWalStore {
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        let of_check = || self.with_store_remedy(fault.clone().into()).remedy().cloned();
-        Finding::remedy_among(&self.findings, fault).or_else(of_check)
-    }
-
     fn format(&self) -> Format {
         Format::EtcdWal
     }
 
     fn files(&self) -> &[StoreFile] {
         &self.files
-    }
-
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
     }
 
     fn opening_findings(&self) -> Vec<Finding> {
@@ -650,22 +636,14 @@ impl Store for EtcdWalStore {
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        self.examine(level, progress).map(Checked::from)
-    }
-
-    fn examine(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
         self.examine_for(level, true, progress)
     }
 
-    fn examine_alone(
+    fn check_alone(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
+    ) -> Result<Checked, StoreError> {
         self.examine_for(level, false, progress)
     }
 

@@ -8,7 +8,7 @@ use crate::formats::etcd_wal::procedures::join_after_removal;
 use crate::formats::etcd_wal::request::number_in;
 use crate::formats::etcd_wal::voters::{MEMBER, REMOVE, TYPE};
 use crate::io::sparse_index::Walk;
-use raftlog_model::{Entry, EntryKind, Finding, LogIndex, Remedy, Rule, Severity};
+use raftlog_model::{Code, Entry, EntryKind, Finding, LogIndex, Remedy, Severity};
 use raftlog_vfs::parent_of;
 
 /// A removed member hears of no later change, so only the last one counts. The store does not: etcd often
@@ -33,7 +33,7 @@ pub fn removal(database: &Database, log: &Log) -> Result<Option<Finding>, StoreE
             Severity::Warning,
         ),
     };
-    let finding = Finding::note(Rule::REMOVED_NODE, found).at_index(entry.index);
+    let finding = Finding::note(Code::REMOVED_NODE, found).at_index(entry.index);
     let finding = finding.at(place_of(parent_of(parent_of(&database.path()))));
     Ok(Some(finding.as_severity(severity).with_remedy(Remedy::from(join_after_removal(own.node)))))
 }

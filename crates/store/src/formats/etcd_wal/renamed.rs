@@ -11,7 +11,6 @@ use crate::formats::etcd_wal::frames::Frames;
 use crate::formats::etcd_wal::replay::{Reached, replay};
 use crate::formats::etcd_wal::segments::Segment;
 use crate::io::window::Source;
-use raftlog_model::Order;
 use raftlog_vfs::Fs;
 
 /// Maximum number of segments whose names are derived from their contents.
@@ -43,7 +42,7 @@ pub fn needed_names(
         Some((path.clone(), find_segment_name(&name)?))
     };
     if let Some(mut names) = segments.iter().map(old_name).collect::<Option<Vec<_>>>() {
-        names.order_by(|one, other| one.1.cmp(&other.1));
+        names.sort_by(|one, other| one.1.cmp(&other.1));
         return Ok(Some(names));
     }
     if segments.len() > DERIVED_NAMES_MAX {
@@ -51,7 +50,7 @@ pub fn needed_names(
     }
     let mut unordered =
         segments.iter().map(|path| examine(fs, path)).collect::<Result<Vec<_>, _>>()?;
-    unordered.order_by_key(|one| (one.start_checksum != 0, one.first));
+    unordered.sort_by_key(|one| (one.start_checksum != 0, one.first));
     let mut names = Vec::new();
     // If the log does not begin with checksum 0, etcd has removed at least one earlier segment, so
     // the sequence numbers start at 1.

@@ -17,7 +17,7 @@ use std::ops::ControlFlow::{self, Continue};
 use std::path::Path;
 
 use crate::api::not_understood::not_understood;
-use crate::api::{OpeningStep, OpeningWatch, StoreError, fault_with_message};
+use crate::api::{OpeningStep, OpeningWatch, StoreError};
 use crate::formats::etcd_wal::format::{
     CHECKSUM, ENTRY, EntryParts, METADATA, Metadata, SNAPSHOT, STATE, SnapshotRecord, State,
 };
@@ -28,7 +28,7 @@ use crate::formats::etcd_wal::tail;
 use crate::io::sparse_index::{Builder, FilePosition, Piece, PieceFacts, Pieces};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{
-    Code, EntryKind, Fault, FaultKind, HeadRun, IndexRange, Order, Severity, SharedBytes, Term,
+    Code, EntryKind, FaultKind, Finding, HeadRun, IndexRange, Severity, SharedBytes, Term,
 };
 
 pub use mistyped::fault_if_not_entry;
@@ -177,7 +177,7 @@ pub struct Replay {
     pub ends: Vec<SegmentEnd>,
     /// Unreadable bytes after which records were read again: their beginning, and their end.
     pub skipped: Vec<(FilePosition, u64)>,
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     pub counts: Counts,
     pub past: Past,
 }
@@ -250,7 +250,7 @@ fn join(
 }
 
 /// Whether a fault means that records have changed (R115) or are missing (R116).
-pub fn is_damage(fault: &Fault) -> bool {
+pub fn is_damage(fault: &Finding) -> bool {
     matches!(fault.code, Code::DAMAGE | Code::MISSING_FILES) && fault.severity == Severity::Error
 }
 
@@ -285,7 +285,7 @@ pub fn replay_visiting(
         })?;
         before_bytes = before_bytes.saturating_add(segment.source.size_bytes);
     }
-    replayer.replay.markers.order_by_key(|marker| (marker.index, marker.term));
+    replayer.replay.markers.sort_by_key(|marker| (marker.index, marker.term));
     Ok(replayer.replay)
 }
 
@@ -388,9 +388,7 @@ impl Replayer<'_> {
         if !std::mem::replace(&mut self.has_given_up, true) {
             let found = "too many records are damaged; nothing from here on is read";
             // This fault is always kept, even if the list of faults is full.
-            self.replay
-                .faults
-                .push(fault_with_message(Code::DAMAGE, found).at(segment.source.rest(at)));
+            self.replay.faults.push(Finding::note(Code::DAMAGE, found).at(segment.source.rest(at)));
         }
         self.end_segment(at, SegmentTail::Damaged, self.checksum);
     }
@@ -435,7 +433,7 @@ impl Replayer<'_> {
         self.count(frame);
         let (before, had_metadata) = (self.replay.state.unwrap_or_default(), self.has_metadata);
         if let Some(kind) = mistyped::harmless_wrong_type(frame, data, &self.replay) {
-            let fault = Fault::new(Code::DAMAGE, kind).at(place());
+            let fault = Finding::new(Code::DAMAGE, kind).at(place());
             self.add_fault(fault.as_severity(Severity::Warning));
         } else if let Err(kind) =
             self.process_record(FilePosition { file: segment, offset_bytes: frame.at }, frame, data)
@@ -443,12 +441,12 @@ impl Replayer<'_> {
             if found.is_some() && had_metadata && !mistyped::may_be_known_record(data) {
                 return Err(not_understood(&place(), &kind));
             }
-            self.add_damage(Fault::new(Code::DAMAGE, kind).at(place()));
+            self.add_damage(Finding::new(Code::DAMAGE, kind).at(place()));
         } else if frame.kind == STATE {
             let now = self.replay.state.unwrap_or_default();
             if let Some(kind) = contradiction(&before, &now) {
                 self.add_fault(
-                    Fault::new(Code::LOW_TERM, kind).at(place()).at_term(Term(now.term)),
+                    Finding::new(Code::LOW_TERM, kind).at(place()).at_term(Term(now.term)),
                 );
             }
         }
@@ -474,7 +472,7 @@ impl Replayer<'_> {
                 expected: format!("crc32c {:08x}", frame.crc),
                 found: Some(format!("crc32c {found:08x}")),
             };
-            self.add_damage(Fault::new(Code::MISSING_FILES, kind).at(place()));
+            self.add_damage(Finding::new(Code::MISSING_FILES, kind).at(place()));
         }
         self.checksum = Some(frame.crc);
     }
@@ -585,7 +583,7 @@ impl Replayer<'_> {
         }
         markers.push(marker);
         if markers.len() > MARKERS_KEPT * 2 {
-            markers.order_by_key(|marker| (marker.index, marker.term));
+            markers.sort_by_key(|marker| (marker.index, marker.term));
             markers.drain(..MARKERS_KEPT);
         }
     }
@@ -611,7 +609,7 @@ impl Replayer<'_> {
         if ends_cleanly && self.replay.faults.is_empty() && !is_empty && !self.has_metadata {
             let kind =
                 FaultKind::Missing { what: "metadata in", name: source.path.display().to_string() };
-            self.add_fault(Fault::new(Code::DAMAGE, kind).at(source.place(0, at)));
+            self.add_fault(Finding::new(Code::DAMAGE, kind).at(source.place(0, at)));
         }
         let rest = match fault {
             Some(fault) if is_damage(&fault) => {
@@ -649,12 +647,12 @@ impl Replayer<'_> {
         let found = "the newest segment is missing the records with which every segment \
             begins.\netcd never leaves a segment in this state, so its records are lost: entries, \
             and perhaps a vote. etcd would open the log and continue without them";
-        let fault = fault_with_message(Code::MISSING_FILES, found).at(segment.source.rest(at));
+        let fault = Finding::note(Code::MISSING_FILES, found).at(segment.source.rest(at));
         self.add_fault(fault.as_severity(Severity::Warning));
     }
 
     /// Adds a fault at which entries may have been lost.
-    fn add_damage(&mut self, fault: Fault) {
+    fn add_damage(&mut self, fault: Finding) {
         self.damage = Some(self.add_fault(fault));
         let ended = self.entries.end();
         self.keep_pieces(ended);
@@ -662,7 +660,7 @@ impl Replayer<'_> {
 
     /// Adds a fault and returns its position. If the list is full, only counts the fault and
     /// returns the last position.
-    fn add_fault(&mut self, fault: Fault) -> usize {
+    fn add_fault(&mut self, fault: Finding) -> usize {
         let faults = &mut self.replay.faults;
         if faults.len() < FAULTS_MAX {
             faults.push(fault);
@@ -681,7 +679,7 @@ fn too_many_pieces(path: &Path) -> StoreError {
             "the entries are scattered over more than {PIECES_MAX} ranges, and an index of them \
              would need too much memory"
         ),
-        way_out: "use the log of another member".to_owned(),
+        next_step: "use the log of another member".to_owned(),
     }
 }
 

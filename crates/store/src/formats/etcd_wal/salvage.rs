@@ -20,8 +20,7 @@ use std::sync::Arc;
 
 use crate::api::release::Release;
 use crate::api::{
-    Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile, fault_with_message,
-    indexes, io_error,
+    Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile, indexes, io_error,
 };
 use crate::containers::etcd_snap;
 use crate::formats::etcd_wal::changed::changed_applied_index;
@@ -41,8 +40,7 @@ use crate::salvage::{
 };
 use crate::target::{Sealed, Target, remove_tree};
 use raftlog_model::{
-    Code, Fault, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Server,
-    Severity,
+    Code, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Server, Severity,
 };
 use raftlog_vfs::{Fs, Held, OpenMode, VfsFile, parent_of};
 
@@ -50,7 +48,7 @@ use raftlog_vfs::{Fs, Held, OpenMode, VfsFile, parent_of};
 const COPY_BYTES: usize = 1 << 20;
 
 /// A damaged log, opened to copy its sound part.
-pub struct EtcdWalSalvage {
+pub(crate) struct EtcdWalSalvage {
     inherited: Vec<Finding>,
     files: Vec<StoreFile>,
     /// The undamaged part, opened as a separate log; `None` if nothing is left.
@@ -59,7 +57,7 @@ pub struct EtcdWalSalvage {
     salvaged: Salvaged,
     /// Segments that are not copied, because a snapshot covers them or because they belong to
     /// another log.
-    left_out: Vec<Fault>,
+    left_out: Vec<Finding>,
     /// Locations of the bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
     /// Names of `.snap` files that are newer than the copy.
@@ -76,7 +74,7 @@ impl EtcdWalSalvage {
     /// # Errors
     /// `NotFound` if there is no segment, `Stopped` if `watch` stops it, and any error from reading
     /// the files.
-    pub fn open(
+    pub(crate) fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         lock: Option<Box<dyn Held>>,
@@ -140,10 +138,10 @@ impl EtcdWalSalvage {
             // `open_begin` means that entries before the first copied one may be lost.
             salvaged.open_begin = first_entries_are_lost(fs.as_ref(), dir, sound, applied)?;
             let ahead = database.and_then(|database| sound.database_ahead_finding(&database));
-            let own = sound.opening_findings().into_iter().filter(|it| !is_damage(&it.into()));
+            let own = sound.opening_findings().into_iter().filter(|it| !is_damage(it));
             // These errors are not caused by damage, so the copy has them too.
             inherited.extend(ahead.into_iter().chain(own).filter(Finding::is_error));
-            salvaged.odd.extend(inherited.iter().map(Fault::from));
+            salvaged.odd.extend(inherited.iter().cloned().map(Finding::without_remedy));
         }
         let last_entry = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if damaged.is_some() || end_may_be_lost || outrun.is_some() {
@@ -204,7 +202,7 @@ fn open_alone(
     fs: &Arc<dyn Fs>,
     dir: &Path,
     watch: &mut OpeningWatch<'_>,
-) -> Result<(EtcdWalStore, Vec<Fault>), StoreError> {
+) -> Result<(EtcdWalStore, Vec<Finding>), StoreError> {
     let (segments, foreign) = open_segments(fs, dir)?;
     Ok((
         EtcdWalStore::from_segments(fs, dir, (segments, OtherFiles::Nothing), None, watch)?,
@@ -239,7 +237,7 @@ struct AfterSnapshot {
 impl AfterSnapshot {
     /// Returns a note about the leading segments that are not copied. Damage in those segments
     /// loses nothing, so their faults in `salvaged` are downgraded to warnings.
-    fn describe_uncopied(&self, files: &[StoreFile], salvaged: &mut Salvaged) -> Option<Fault> {
+    fn describe_uncopied(&self, files: &[StoreFile], salvaged: &mut Salvaged) -> Option<Finding> {
         let covered = files.get(..self.first_segment)?;
         for fault in &mut salvaged.dropped {
             let file = fault.place.as_ref().map(|place| &*place.file);
@@ -259,7 +257,7 @@ impl AfterSnapshot {
              present",
             self.start
         );
-        let fault = fault_with_message(Code::STRAY_FILES, found).at(Place {
+        let fault = Finding::note(Code::STRAY_FILES, found).at(Place {
             file,
             offset_bytes: 0,
             len_bytes: 0,
@@ -288,14 +286,15 @@ impl Reader<'_, '_> {
         let end = whole.end();
         // Warnings about the end of the log mean that later records may be lost. They do not prove
         // a loss.
-        let warns_of_loss = |fault: &Fault| {
+        let warns_of_loss = |fault: &Finding| {
             matches!(fault.code, Code::DAMAGE | Code::MISSING_FILES)
                 && fault.severity == Severity::Warning
                 && whole.position_of_fault(fault).is_some_and(|position| position >= end)
         };
-        let faults = whole.opening_faults().iter().cloned().chain(whole.log().holes(None));
-        let is_interrupted_write = |fault: &Fault| fault.code == Code::TORN_WRITE;
-        let faults: Vec<Fault> = faults
+        let faults = whole.opening_findings().into_iter().map(Finding::without_remedy);
+        let faults = faults.chain(whole.log().holes(None));
+        let is_interrupted_write = |fault: &Finding| fault.code == Code::TORN_WRITE;
+        let faults: Vec<Finding> = faults
             .filter(|fault| is_interrupted_write(fault) || is_damage(fault) || warns_of_loss(fault))
             .collect();
         let missing_next_segment = whole.missing_next_segment();
@@ -349,7 +348,7 @@ impl Reader<'_, '_> {
                 false => "a segment after the damage",
             };
             self.salvaged
-                .add_dropped(fault_with_message(Code::DAMAGE, found).at(segment.source.rest(0)));
+                .add_dropped(Finding::note(Code::DAMAGE, found).at(segment.source.rest(0)));
         }
         Ok(())
     }
@@ -388,7 +387,7 @@ impl Reader<'_, '_> {
                 "the snapshot up to {start} cannot be used: etcd only starts from a snapshot that \
                  the log records, and the log is damaged before the record of this snapshot"
             );
-            self.salvaged.add_dropped(fault_with_message(Code::DAMAGE, found));
+            self.salvaged.add_dropped(Finding::note(Code::DAMAGE, found));
         }
         Ok(None)
     }
@@ -445,9 +444,9 @@ impl Reader<'_, '_> {
             let found = format!(
                 "{}.\nThat write had replaced older entries up to index {last}, so the result \
                  contains those older entries again",
-                fault.kind
+                fault.facts
             );
-            fault.kind = FaultKind::Note { found };
+            fault.facts = FaultKind::Note { found };
         }
         self.salvaged.add_dropped(fault);
         Ok(sound)
@@ -484,19 +483,6 @@ impl Reader<'_, '_> {
         let files = etcd_snap::list(self.fs.as_ref(), &snap)?.into_iter();
         Ok(files.filter(|file| file.index > limit).map(|file| file.name).collect())
     }
-}
-
-/// Describes the key-value store of an etcd member that has lost its log. `path` is the data
-/// directory, its subdirectory `member`, or the missing `member/wal`. Returns `None` if there is no
-/// key-value store whose applied index is known.
-///
-/// # Errors
-/// When the key-value store cannot be read.
-pub fn store_without_log(
-    fs: &dyn Fs,
-    path: &Path,
-) -> Result<Option<DatabaseAheadOfLog>, StoreError> {
-    Ok(lone_store(fs, path)?.map(|found| found.store))
 }
 
 /// A key-value store from which a member may be made anew.
@@ -623,7 +609,7 @@ impl Salvage for EtcdWalSalvage {
         self.outrun.as_ref()
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &self.left_out
     }
 

@@ -11,7 +11,7 @@ use crate::formats::etcd_wal::past::{is_put, may_put};
 use crate::formats::etcd_wal::values::{Change, revision_of};
 use raftlog_model::bytes::{crc32c_resumed, put_bytes, put_number};
 use raftlog_model::{
-    Entry, EntryKind, Fault, LogId, Server, SharedBytes, SnapshotNote, Suffrage, Term,
+    Entry, EntryKind, Finding, LogId, Server, SharedBytes, SnapshotNote, Suffrage, Term,
 };
 use raftlog_vfs::Fs;
 
@@ -50,7 +50,7 @@ pub fn check_etcdctl_backup(
     fs: &dyn Fs,
     path: &Path,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-) -> Result<Vec<Fault>, StoreError> {
+) -> Result<Vec<Finding>, StoreError> {
     let database = match open_file(fs, path)? {
         Ok(database) => database,
         Err(fault) => return Ok(vec![*fault]),
@@ -132,7 +132,7 @@ impl SavedStore {
     }
 
     /// The size of the store, without the SHA-256.
-    pub fn store_bytes(&self) -> u64 {
+    pub(crate) fn store_bytes(&self) -> u64 {
         self.0.size_bytes() / 512 * 512
     }
 
@@ -153,7 +153,7 @@ impl SavedStore {
     ///
     /// # Errors
     /// When the store cannot be read.
-    pub fn snapshot(&self, id: LogId) -> Result<(SnapshotNote, Vec<u8>), StoreError> {
+    pub(crate) fn snapshot(&self, id: LogId) -> Result<(SnapshotNote, Vec<u8>), StoreError> {
         let mut conf_state = Vec::new();
         for member in self.members() {
             let field = if member.suffrage == Suffrage::Voter { 1 } else { 2 };

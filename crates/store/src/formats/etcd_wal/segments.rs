@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message, indexes, io_error};
+use crate::api::{StoreError, indexes, io_error};
 use crate::formats::etcd_wal::format::{
     CHECKSUM, METADATA, Metadata, SEGMENT_SUFFIX, SegmentName, find_segment_name,
 };
@@ -14,7 +14,7 @@ use crate::formats::etcd_wal::{db, start};
 use crate::io::files::open_each;
 use crate::io::window::Source;
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::{Code, Fault, GroupId, Order, Place, Severity};
+use raftlog_model::{Code, Finding, GroupId, Place, Severity};
 use raftlog_vfs::{FileKind, Fs};
 
 /// The extension of the copy that etcd's repair makes of a segment.
@@ -36,7 +36,7 @@ pub fn segment_paths(fs: &dyn Fs, dir: &Path) -> Result<Vec<(SegmentName, PathBu
     let with_name =
         |path: PathBuf| Some((SegmentName::read(&path.file_name()?.to_string_lossy())?, path));
     let mut segments: Vec<_> = paths.into_iter().filter_map(with_name).collect();
-    segments.order();
+    segments.sort();
     Ok(segments)
 }
 
@@ -45,7 +45,7 @@ pub fn segment_paths(fs: &dyn Fs, dir: &Path) -> Result<Vec<(SegmentName, PathBu
 pub fn open_segments(
     fs: &Arc<dyn Fs>,
     dir: &Path,
-) -> Result<(Vec<Segment>, Vec<Fault>), StoreError> {
+) -> Result<(Vec<Segment>, Vec<Finding>), StoreError> {
     let (names, paths): (Vec<_>, Vec<_>) = segment_paths(fs.as_ref(), dir)?.into_iter().unzip();
     if names.is_empty() {
         return Err(StoreError::NotFound {
@@ -122,7 +122,7 @@ fn owner_of_log(
     Ok(owners.iter().rev().max_by_key(rank).copied())
 }
 
-fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> Fault {
+fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> Finding {
     let origin = match owner.cluster == own.cluster {
         true => "another member",
         false => "another cluster",
@@ -133,12 +133,12 @@ fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> F
     );
     let words =
         |owner: Metadata| format!("member {:016x} of cluster {:016x}", owner.node, owner.cluster);
-    let fault = fault_with_expected(Code::MISSING_FILES, message, words(own), Some(words(owner)));
+    let fault = Finding::expecting(Code::MISSING_FILES, message, words(own), Some(words(owner)));
     fault.at(segment.source.rest(0)).in_group(&GroupId::Unnamed)
 }
 
 /// Reports segment numbers that are missing or that occur twice (R116).
-pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
+pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Finding> {
     let mut faults = Vec::new();
     for ((segment, end), next) in segments.iter().zip(ends).zip(segments.iter().skip(1)) {
         let (number, found) = (segment.name.sequence, next.name.sequence);
@@ -160,7 +160,7 @@ pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         };
         let words = |number: u64| format!("segment {number:016x}");
         let expected = expected.map_or("none".to_owned(), words);
-        let fault = fault_with_expected(Code::MISSING_FILES, message, expected, Some(words(found)));
+        let fault = Finding::expecting(Code::MISSING_FILES, message, expected, Some(words(found)));
         faults.push(fault.at(next.source.place(0, 0)));
     }
     faults
@@ -169,7 +169,7 @@ pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
 /// Reports segments whose names contain the wrong first index (R121). The first index follows from
 /// the end of the previous segment. etcd uses the names to find the segment to start with, and the
 /// segments that it may remove.
-pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
+pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Finding> {
     let mut faults = Vec::new();
     for (end, segment) in ends.iter().zip(segments.iter().skip(1)) {
         let Reached { entry: Some(entry), entry_or_snapshot: Some(reached) } = end.reached else {
@@ -198,7 +198,7 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
              indicate {first}: {harm}"
         );
         let expected = format!("{:016x}-{first:016x}{SEGMENT_SUFFIX}", segment.name.sequence);
-        let fault = fault_with_expected(Code::REFUSED_DATA, message, expected, None);
+        let fault = Finding::expecting(Code::REFUSED_DATA, message, expected, None);
         faults.push(fault.at(segment.source.place(0, 0)));
     }
     faults
@@ -206,7 +206,7 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
 
 /// Searches the log directory `dir` and the snapshot directory `snap` for files that etcd does not
 /// open, and reports them (R117).
-pub fn leftovers(fs: &dyn Fs, dir: &Path, snap: Option<&Path>) -> Result<Vec<Fault>, StoreError> {
+pub fn leftovers(fs: &dyn Fs, dir: &Path, snap: Option<&Path>) -> Result<Vec<Finding>, StoreError> {
     let mut faults = leftovers_in(fs, dir, describe_log_dir_file)?;
     if let Some(snap) = snap {
         faults.extend(leftovers_in(fs, snap, describe_snap_dir_file)?);
@@ -219,7 +219,7 @@ fn leftovers_in(
     fs: &dyn Fs,
     dir: &Path,
     describe: fn(&str) -> Option<(String, Severity)>,
-) -> Result<Vec<Fault>, StoreError> {
+) -> Result<Vec<Finding>, StoreError> {
     let mut faults = Vec::new();
     for path in fs.list(dir).map_err(io_error("list", dir))? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -228,7 +228,7 @@ fn leftovers_in(
         if metadata.kind == FileKind::Dir {
             continue;
         }
-        let fault = fault_with_message(Code::STRAY_FILES, format!("{}: {words}", path.display()));
+        let fault = Finding::note(Code::STRAY_FILES, format!("{}: {words}", path.display()));
         let file = Arc::from(path);
         let place = Place { file, offset_bytes: 0, len_bytes: metadata.size_bytes };
         faults.push(fault.at(place).as_severity(severity));

@@ -9,7 +9,7 @@ use crate::formats::etcd_wal::db::{self, Database, MembersRead};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::request::{bytes_in, number_in};
 use crate::formats::etcd_wal::values::revision_of;
-use raftlog_model::{Finding, IndexRange, Rule, Severity};
+use raftlog_model::{Code, Finding, IndexRange, Severity};
 
 /// What follows from damage, mildest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,10 +30,10 @@ pub(super) type Damage = (Harm, String);
 impl Harm {
     pub fn finding(self, found: String) -> Finding {
         let (rule, severity) = match self {
-            Harm::Nothing => (Rule::CHANGED_VALUE, Severity::Warning),
-            Harm::Unknown => (Rule::DAMAGED_DATABASE, Severity::Warning),
-            Harm::Loss => (Rule::CHANGED_VALUE, Severity::Error),
-            Harm::Panic => (Rule::DAMAGED_DATABASE, Severity::Error),
+            Harm::Nothing => (Code::CHANGED_VALUE, Severity::Warning),
+            Harm::Unknown => (Code::DAMAGED_DATABASE, Severity::Warning),
+            Harm::Loss => (Code::CHANGED_VALUE, Severity::Error),
+            Harm::Panic => (Code::DAMAGED_DATABASE, Severity::Error),
         };
         Finding::note(rule, found).as_severity(severity)
     }

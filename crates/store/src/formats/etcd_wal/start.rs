@@ -10,12 +10,12 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use crate::api::{StoreError, fault_with_message};
+use crate::api::StoreError;
 use crate::containers::etcd_snap as etcd;
 use crate::containers::etcd_snap::{Contents, SnapFile};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::replay::{LocatedMarker, is_damage};
-use raftlog_model::{Code, Fault, LogId, LogIndex, Severity, SharedBytes, SnapshotNote, Term};
+use raftlog_model::{Code, Finding, LogId, LogIndex, Severity, SharedBytes, SnapshotNote, Term};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 /// How many snapshots are tried as the start of a damaged log. etcd keeps five.
@@ -51,13 +51,13 @@ impl Start {
 
     /// An informational finding (R121): the snapshot may exist in a directory that raftlog did not
     /// examine.
-    pub fn unseen_snapshot_fault(&self) -> Fault {
+    pub fn unseen_snapshot_fault(&self) -> Finding {
         let found = format!(
             "the log begins after a snapshot up to {}; raftlog read neither its .snap file, which \
              etcd 3.6 and earlier need, nor a key-value store",
             self.index()
         );
-        fault_with_message(Code::REFUSED_DATA, found)
+        Finding::note(Code::REFUSED_DATA, found)
             .at_index(LogIndex(self.index()))
             .as_severity(Severity::Info)
     }

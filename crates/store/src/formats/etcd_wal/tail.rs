@@ -11,7 +11,7 @@
 
 use std::ops::ControlFlow;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::api::StoreError;
 use crate::formats::etcd_wal::format::{
     CHECKSUM, ENTRY, EntryParts, FrameLength, METADATA, Malformed, Metadata, RECORD_BYTES_MAX,
     Record, SNAPSHOT, STATE, SnapshotRecord, State, WORD_BYTES,
@@ -19,7 +19,7 @@ use crate::formats::etcd_wal::format::{
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::io::window::{Source, Window};
 use raftlog_model::bytes::{crc32c_resumed, first_nonzero, last_nonzero, u64_at};
-use raftlog_model::{Code, Fault, FaultKind, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Severity};
 
 /// How many bytes are searched for records at once.
 const SEARCH_BYTES: usize = 64 << 10;
@@ -51,7 +51,7 @@ pub fn examine_mismatch(
     frame: &Frame,
     found: u32,
     in_newest_segment: bool,
-) -> Result<(Fault, u32), StoreError> {
+) -> Result<(Finding, u32), StoreError> {
     let source = frames.source();
     let looks_torn = in_newest_segment && has_zero_sector(source, frame)?;
     let is_data_intact = next_checksum_chains_from(source, frame, found)?;
@@ -63,7 +63,7 @@ pub fn examine_mismatch(
     }
     let checksum = if is_data_intact { found } else { frame.crc };
     if looks_torn && !records_follow {
-        let fault = fault_with_message(
+        let fault = Finding::note(
             Code::TORN_WRITE,
             "the last record is torn: part of it was never written",
         );
@@ -74,10 +74,10 @@ pub fn examine_mismatch(
         true => {
             let message =
                 format!("checksum mismatch in a record that is not the last one; {ETCD_WOULD_CUT}");
-            fault_with_expected(Code::DAMAGE, message, expected, Some(found))
+            Finding::expecting(Code::DAMAGE, message, expected, Some(found))
         }
         false => {
-            Fault::new(Code::DAMAGE, FaultKind::Checksum { what: "a record", expected, found })
+            Finding::new(Code::DAMAGE, FaultKind::Checksum { what: "a record", expected, found })
         }
     };
     Ok((fault.at(source.place(frame.at, frame.length.frame_bytes())), checksum))
@@ -110,7 +110,7 @@ pub fn examine_end(
     checksum: Option<u32>,
     in_newest_segment: bool,
     progress: &mut Progress<'_>,
-) -> Result<Option<Fault>, StoreError> {
+) -> Result<Option<Finding>, StoreError> {
     let nonzero_at = match stop {
         Stop::End => return Ok(None),
         Stop::Zero => source.nonzero_from(at, progress)?,
@@ -122,11 +122,11 @@ pub fn examine_end(
             // The zeros alone are only a warning. If they had replaced records, that would be
             // noticed in the next segment, which would not continue the checksum.
             let found = "zeros after the last record of an older segment; etcd ignores them";
-            fault_with_message(Code::DAMAGE, found).as_severity(Severity::Warning)
+            Finding::note(Code::DAMAGE, found).as_severity(Severity::Warning)
         }
         false => {
             let message = format!("an older segment {}", describe(stop));
-            fault_with_expected(Code::DAMAGE, message, "records up to its end", None)
+            Finding::expecting(Code::DAMAGE, message, "records up to its end", None)
         }
         true if is_reserved_space => return Ok(None),
         true => match records_after_end(source, (at, stop), checksum, progress)? {
@@ -145,13 +145,13 @@ fn records_after_end(
     (at, stop): (u64, Stop),
     checksum: Option<u32>,
     progress: &mut Progress<'_>,
-) -> Result<Option<Fault>, StoreError> {
+) -> Result<Option<Finding>, StoreError> {
     let what = match stop {
         Stop::Zero => "a record of length zero ends the log".to_owned(),
         other => format!("the newest segment {}", describe(other)),
     };
     let lost = |rest: String, expected: &str| {
-        fault_with_expected(
+        Finding::expecting(
             Code::DAMAGE,
             format!("{what}, but {rest}; {ETCD_WOULD_CUT}"),
             expected,
@@ -171,7 +171,7 @@ fn records_after_end(
                 "{what}, and a possible record follows at {at}: either the last write is \
                  incomplete, or entries or a vote are lost; {ETCD_WOULD_CUT}"
             );
-            Some(fault_with_message(Code::DAMAGE, found).as_severity(Severity::Warning))
+            Some(Finding::note(Code::DAMAGE, found).as_severity(Severity::Warning))
         }
         Candidate::Likely(_) | Candidate::No => None,
     })
@@ -195,7 +195,7 @@ fn incomplete_end(
     source: &Source,
     (at, stop): (u64, Stop),
     nonzero_at: Option<u64>,
-) -> Result<Fault, StoreError> {
+) -> Result<Finding, StoreError> {
     let kind = match stop {
         Stop::Zero | Stop::End => {
             let found = format!(
@@ -203,11 +203,11 @@ fn incomplete_end(
                  record, and etcd erases them",
                 nonzero_at.unwrap_or(at)
             );
-            return Ok(fault_with_message(Code::TORN_WRITE, found));
+            return Ok(Finding::note(Code::TORN_WRITE, found));
         }
         Stop::PastEnd { needed_bytes } => {
             let found = format!("the last record is torn: it would need {needed_bytes} bytes");
-            return Ok(fault_with_message(Code::TORN_WRITE, found));
+            return Ok(Finding::note(Code::TORN_WRITE, found));
         }
         Stop::TooLarge { record_bytes } => FaultKind::Bounds {
             what: "length of a record",
@@ -217,7 +217,7 @@ fn incomplete_end(
         Stop::NoRecord { length, why } => {
             let frame = Frame { at, length, kind: 0, crc: 0, data: at..at };
             if why == Malformed::Truncated || has_zero_sector(source, &frame)? {
-                return Ok(fault_with_message(
+                return Ok(Finding::note(
                     Code::TORN_WRITE,
                     "the last record is torn: it is not a complete message",
                 ));
@@ -229,7 +229,7 @@ fn incomplete_end(
             }
         }
     };
-    Ok(Fault::new(Code::DAMAGE, kind))
+    Ok(Finding::new(Code::DAMAGE, kind))
 }
 
 fn describe(stop: Stop) -> String {

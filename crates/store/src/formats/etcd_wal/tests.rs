@@ -204,7 +204,7 @@ fn expected(spans: &[(std::ops::RangeInclusive<u64>, u64)]) -> Vec<Option<(u64, 
 
 /// Codes and severities of the faults found while opening.
 fn faults(store: &EtcdWalStore) -> Vec<(Code, Severity)> {
-    store.opening_faults().iter().map(|fault| (fault.code, fault.severity)).collect()
+    store.opening_findings().iter().map(|fault| (fault.code, fault.severity)).collect()
 }
 
 const TORN: (Code, Severity) = (Code::TORN_WRITE, Severity::Warning);
@@ -358,7 +358,7 @@ fn a_hole_without_a_snapshot_is_damage_even_before_the_start_of_the_log() {
         (faults(&changed.open()), log(&changed.open())),
         (vec![DAMAGE, unseen_snapshot], later)
     );
-    assert_eq!(changed.open().opening_faults()[0].index, Some(LogIndex(5)));
+    assert_eq!(changed.open().opening_findings()[0].index, Some(LogIndex(5)));
     changed.snap(20, 1);
     assert_eq!(faults(&changed.open()), [DAMAGE], "a later snapshot does not explain the hole");
     let covered = build(STATE, &[5, 20]);
@@ -423,7 +423,7 @@ fn a_state_mistaken_for_an_entry_is_reported_and_replaces_no_entry() {
         let store = wal.open();
         let what = format!("term {term}, vote {vote}, more follows: {more_follows}");
         assert_eq!(faults(&store), [DAMAGE], "{what}");
-        let found = store.opening_faults()[0].kind.found().unwrap_or_default();
+        let found = store.opening_findings()[0].facts.found().unwrap_or_default();
         assert!(!found.contains("Its type"), "`found` must not repeat the message: {found}");
         let wanted = expected(&[(1..=if more_follows { 9 } else { 6 }, term)]);
         let found: Vec<_> = log(&store).into_iter().filter(Option::is_some).collect();

@@ -12,7 +12,7 @@ use crate::formats::etcd_wal::db::{NAME, is_etcd_database};
 use crate::formats::etcd_wal::start::snap_dir;
 use crate::formats::etcd_wal::values::Change;
 use crate::io::files::metadata;
-use raftlog_model::{Fault, Severity};
+use raftlog_model::{Finding, Severity};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// The bucket with a row for each revision of each key, oldest first.
@@ -43,7 +43,7 @@ pub struct Measured {
     /// After a compaction to the newest revision, and a defragmentation.
     pub compacted_bytes: u64,
     /// The first damaged page.
-    pub fault: Option<Fault>,
+    pub fault: Option<Finding>,
     /// Whether every page and every revision was read.
     pub is_complete: bool,
 }
@@ -52,7 +52,7 @@ pub struct Measured {
 pub struct KeyValueFile {
     pages: Pages,
     list: Vec<Bucket>,
-    fault: Option<Fault>,
+    fault: Option<Finding>,
     /// The size up to its last page. etcd holds this against its quota.
     pub size_bytes: u64,
     /// The size of the file.
@@ -171,7 +171,7 @@ impl KeyValueFile {
         bucket: &Bucket,
         progress: &mut Progress<'_>,
         visit: &mut impl FnMut(usize, &[u8], &[u8]),
-    ) -> Result<Option<Fault>, StoreError> {
+    ) -> Result<Option<Finding>, StoreError> {
         let (mut row, mut read_bytes, mut fault) = (0, 0_u64, None);
         let mut walk = Walk::new(&self.pages, bucket.root.clone());
         while let Some(visited) = walk.step() {

@@ -12,7 +12,7 @@ use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::procedures::remove_v2_data;
 use crate::formats::etcd_wal::request::bytes_in;
 use crate::formats::etcd_wal::start::Start;
-use raftlog_model::{Finding, LogIndex, Remedy, Rule, Severity};
+use raftlog_model::{Code, Finding, LogIndex, Remedy, Severity};
 use raftlog_vfs::{Fs, OpenMode, read_exact_at};
 
 /// Precedes the path of a key in the JSON of a `.snap` file. In a value, the quotes would be escaped.
@@ -82,7 +82,7 @@ pub(super) fn note(fs: &dyn Fs, database: &Database, log: &Log, start: &Start) -
     let snapshot = snapshot.filter(|file| has_path(fs, file, is_refused).unwrap_or(false));
     let note = |what: &str| {
         let found = format!("etcd 3.6 and later will not start on this directory, because {what}");
-        Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Info)
+        Finding::note(Code::REFUSED_DATA, found).as_severity(Severity::Info)
     };
     let finding = match &snapshot {
         Some(file) => note("its newest snapshot contains data of the v2 API").at(place_of(file)),

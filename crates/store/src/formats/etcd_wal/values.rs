@@ -5,14 +5,14 @@ use std::path::Path;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::api::StoreError;
 use crate::containers::bolt::{Leaf, Pages};
 use crate::formats::etcd_wal::changed::Rows;
 use crate::formats::etcd_wal::db;
 use crate::formats::etcd_wal::gaps::Gaps;
 use crate::formats::etcd_wal::request::number_in;
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::{Code, Fault, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::Fs;
 
 /// So many damaged values are reported.
@@ -31,9 +31,9 @@ pub struct Values<'p> {
     gaps: Gaps,
     /// Whether etcd dies at a member that does not decode.
     pub needs_members: bool,
-    pub first_gap: Option<Fault>,
+    pub first_gap: Option<Finding>,
     pub newest_revision: u64,
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
 }
 
 impl<'p> Values<'p> {
@@ -79,8 +79,7 @@ impl<'p> Values<'p> {
                 let message = format!(
                     "the key-value store {verb} a write of revision {missing}, which no compaction has removed"
                 );
-                let fault =
-                    fault_with_message(Code::DAMAGED_DATABASE, message).as_severity(severity);
+                let fault = Finding::note(Code::DAMAGED_DATABASE, message).as_severity(severity);
                 self.first_gap = Some(fault.at(self.pages.value_place(leaf, &row)));
             }
             if !decodes && self.faults.len() < FAULTS_MAX {
@@ -89,7 +88,7 @@ impl<'p> Values<'p> {
                      starts",
                     bucket.escape_ascii()
                 );
-                let fault = fault_with_expected(Code::DAMAGED_DATABASE, message, expected, None);
+                let fault = Finding::expecting(Code::DAMAGED_DATABASE, message, expected, None);
                 self.faults.push(fault.at(self.pages.value_place(leaf, &row)));
             }
         }

@@ -18,7 +18,7 @@ use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::{bytes_in, number_in};
 use crate::formats::etcd_wal::start::Start;
 use raftlog_model::{
-    EntryKind, Finding, IndexRange, LogIndex, Order, Remedy, Rule, Server, Severity, Suffrage, Term,
+    Code, EntryKind, Finding, IndexRange, LogIndex, Remedy, Server, Severity, Suffrage, Term,
 };
 use raftlog_vfs::Fs;
 
@@ -93,7 +93,7 @@ impl Configurations {
             return None;
         }
         database.members.clone_from(self.since(applied).next()?);
-        database.members.order_by(|a, b| a.id.cmp(&b.id));
+        database.members.sort_by(|a, b| a.id.cmp(&b.id));
         for member in &mut database.members {
             if let Some(row) = database.member_rows.iter().find(|row| row.id == member.id) {
                 member.address.clone_from(&row.address);
@@ -135,7 +135,7 @@ impl Configurations {
             MembersRead::Perhaps => (Severity::Warning, correct_members_before_upgrade()),
             MembersRead::Yes => (Severity::Warning, correct_members()),
         };
-        let finding = Finding::note(Rule::MEMBER_LISTS_DIFFER, found).as_severity(severity);
+        let finding = Finding::note(Code::MEMBER_LISTS_DIFFER, found).as_severity(severity);
         Some(finding.at(place_of(&database.path())).with_remedy(Remedy::from(procedure)))
     }
 }

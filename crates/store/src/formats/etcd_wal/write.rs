@@ -41,7 +41,7 @@ impl<'f> WalWriter<'f> {
     ///
     /// # Errors
     /// When a file cannot be created.
-    pub fn create(
+    pub(crate) fn create(
         fs: &'f dyn Fs,
         dir: &Path,
         metadata: Metadata,
@@ -76,7 +76,7 @@ impl<'f> WalWriter<'f> {
 
     /// # Errors
     /// When a file cannot be written.
-    pub fn append(&mut self, entry: &Entry) -> Result<(), StoreError> {
+    pub(crate) fn append(&mut self, entry: &Entry) -> Result<(), StoreError> {
         let code = match entry.kind {
             EntryKind::ConfChange => 1,
             EntryKind::ConfChangeV2 => 2,
@@ -101,7 +101,7 @@ impl<'f> WalWriter<'f> {
     ///
     /// # Errors
     /// When a file cannot be written.
-    pub fn finish(mut self) -> Result<(), StoreError> {
+    pub(crate) fn finish(mut self) -> Result<(), StoreError> {
         self.end_segment(SEGMENT_BYTES)?;
         // This sync is not needed for safety: a repair and a rewind sync the directories of their targets.
         self.fs.sync_dir(&self.dir).map_err(io_error("sync", &self.dir))
@@ -163,7 +163,7 @@ fn segment(
 
 /// What an entry does to one member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberChange {
+pub(crate) enum MemberChange {
     /// It adds a voter, or promotes a learner.
     Voter = 0,
     Remove = 1,
@@ -172,7 +172,7 @@ pub enum MemberChange {
 
 impl MemberChange {
     /// The change in an entry, and the id of its member.
-    pub fn of(entry: &Entry) -> Option<(MemberChange, u64)> {
+    pub(crate) fn of(entry: &Entry) -> Option<(MemberChange, u64)> {
         let number = |wanted| {
             fields(entry.payload_bytes()).map_while(Result::ok).find_map(|field| match field {
                 (found, Field::Number(number)) if found == wanted => Some(number),
@@ -185,7 +185,7 @@ impl MemberChange {
     }
 
     /// The entry that removes a member, as `--force-new-cluster` writes it, or promotes a learner.
-    pub fn entry(self, member: u64, index: LogIndex, term: Term) -> Entry {
+    pub(crate) fn entry(self, member: u64, index: LogIndex, term: Term) -> Entry {
         let mut change = numbers(&[0, self as u64, member]);
         if self == MemberChange::Voter {
             put_bytes(&mut change, 4, format!("{{\"id\":{member},\"isPromote\":true}}").as_bytes());

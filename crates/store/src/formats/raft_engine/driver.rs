@@ -78,13 +78,7 @@ impl Driver for RaftEngineDriver {
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         let lock = opening.lock_if_there(&opening.store.join(LOCK_FILE))?;
         let (db, path) = (opening.state_database.clone(), opening.store);
-        let store = RaftEngineStore::open_with_tikv_db(
-            opening.fs,
-            path,
-            db.as_deref(),
-            lock,
-            opening.watch,
-        )?;
+        let store = RaftEngineStore::open(opening.fs, path, db.as_deref(), lock, opening.watch)?;
         opening.evidence.extend(store.evidence());
         opening.node = store.store_id().map(|id| id.to_string());
         Ok(Box::new(store))
@@ -108,7 +102,7 @@ impl Driver for RaftEngineDriver {
             Some(what) => Err(StoreError::Refused {
                 path: target.to_owned(),
                 what,
-                way_out: "write it to fastlog, which keeps group names".to_owned(),
+                next_step: "write it to fastlog, which keeps group names".to_owned(),
             }),
         }
     }

@@ -20,7 +20,7 @@ use crate::io::sparse_index::until_disk_error;
 use crate::io::window::Window;
 use raftlog_model::bytes::{Field, fields, put_bytes, put_varint};
 use raftlog_model::{
-    Code, Entry, EntryExtra, EntryHead, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex,
+    Code, Entry, EntryExtra, EntryHead, FaultKind, Finding, GroupId, HeadRun, IndexRange, LogIndex,
     Place, SharedBytes, Term,
 };
 
@@ -240,7 +240,7 @@ impl<'s> Reader<'s> {
     fn entry(&mut self, index: u64, slot: &Slot) -> Result<Located, StoreError> {
         let (place, bytes) = self.bytes(slot)?;
         let to_error = |code, kind| {
-            let fault = Fault::new(code, kind).in_group(&self.group).at_index(LogIndex(index));
+            let fault = Finding::new(code, kind).in_group(&self.group).at_index(LogIndex(index));
             StoreError::from(match place.clone() {
                 Some(place) => fault.at(place),
                 None => fault,
@@ -368,9 +368,9 @@ pub fn unreadable(
     log: &Log,
     (group, region): (&GroupId, &Region),
     max: usize,
-) -> Result<Vec<Fault>, StoreError> {
+) -> Result<Vec<Finding>, StoreError> {
     let mut reader = Reader::new(log, group, region);
-    let mut faults: Vec<Fault> = Vec::new();
+    let mut faults: Vec<Finding> = Vec::new();
     let mut damaged = region.slots.unreadable().peekable();
     while let Some((first, slot)) = damaged.next().filter(|_| faults.len() < max) {
         let mut last = first;
@@ -388,11 +388,11 @@ pub fn unreadable(
         let message = format!(
             "{entries} cannot be read: {}.\nThe server starts with this log, but exits with \
              \"broken entry\" when it reads this part",
-            fault.kind
+            fault.facts
         );
-        let expected = fault.kind.expected().unwrap_or_default();
-        let found = fault.kind.found();
-        faults.push(Fault { kind: FaultKind::Broken { message, expected, found }, ..fault });
+        let expected = fault.facts.expected().unwrap_or_default();
+        let found = fault.facts.found();
+        faults.push(Finding { facts: FaultKind::Broken { message, expected, found }, ..fault });
     }
     Ok(faults)
 }

@@ -27,13 +27,12 @@ use crate::api::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
 
 pub(crate) use driver::{RaftEngineDriver, TIKV};
-pub use read::RaftEngineStore;
-pub(crate) use read::missing_log;
-pub use salvage::RaftEngineSalvage;
-pub use write::{RaftEngineSink, refused_group};
+pub(crate) use read::{RaftEngineStore, missing_log};
+pub(crate) use salvage::RaftEngineSalvage;
+pub(crate) use write::{RaftEngineSink, refused_group};
 
 /// What raft-engine can hold.
-pub static PROFILE: Profile = Profile {
+pub(crate) static PROFILE: Profile = Profile {
     format: Format::RaftEngine,
     schema: "raft-engine",
     holds: Holds {
@@ -66,7 +65,7 @@ pub static PROFILE: Profile = Profile {
 /// Name of the log directory inside TiKV's data directory.
 pub(crate) const DIRECTORY: &str = "raft-engine";
 /// The file that raft-engine locks while a directory is open.
-pub const LOCK_FILE: &str = "LOCK";
+pub(crate) const LOCK_FILE: &str = "LOCK";
 
 /// Whether raft-engine gives one of its files the name of `path`.
 pub(super) fn has_own_name(path: &std::path::Path) -> bool {

@@ -1,17 +1,17 @@
 //! Finds the regions that keep old files. raft-engine deletes a file only when no region has an entry
 //! in it or in an older one.
 
-use crate::api::{fault_with_message, place_of};
+use crate::api::place_of;
 use crate::formats::raft_engine::format::Queue;
 use crate::formats::raft_engine::read::RaftEngineStore;
-use raftlog_model::{Code, Fault, IndexRange};
+use raftlog_model::{Code, Finding, IndexRange};
 
 /// With fewer files there is little to gain.
 const FILES_MIN: usize = 4;
 const REGIONS_SHOWN: usize = 20;
 
 impl RaftEngineStore {
-    pub(super) fn old_file_note(&self) -> Option<Fault> {
+    pub(super) fn old_file_note(&self) -> Option<Finding> {
         let appended = || {
             let files = (0u32..).zip(&self.log.files);
             files.filter(|(_, file)| file.name.queue == Queue::Append)
@@ -42,6 +42,6 @@ impl RaftEngineStore {
             names.join(", ")
         );
         (later + 1 >= FILES_MIN)
-            .then(|| fault_with_message(Code::WASTED_SPACE, found).at(place_of(&file.source.path)))
+            .then(|| Finding::note(Code::WASTED_SPACE, found).at(place_of(&file.source.path)))
     }
 }

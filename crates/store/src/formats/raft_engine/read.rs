@@ -14,7 +14,7 @@ use crate::api::place_of;
 use crate::api::{
     Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, OpeningWatch, Profile, Record,
     RecordChecksum, RecordRaftState, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store,
-    StoreError, StoreFile, fault_with_expected, io_error,
+    StoreError, StoreFile, io_error,
 };
 use crate::containers::tikv_encryption::{Encrypted, encrypted_error};
 use crate::formats::raft_engine::batches::{Batches, LogFile, Step};
@@ -34,7 +34,7 @@ use crate::formats::raft_engine::tail::{
 use crate::formats::raft_engine::{DIRECTORY, PROFILE};
 use crate::io::files::open_all;
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place, Server, Term,
+    Code, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Server, Term,
 };
 use raftlog_vfs::{Fs, Held, parent_of};
 
@@ -45,7 +45,7 @@ const FAULTS_MAX: usize = 1_000;
 const SPARE_SUFFIX: &str = ".raftlog.reserved";
 
 /// A raft-engine directory, opened read-only.
-pub struct RaftEngineStore {
+pub(crate) struct RaftEngineStore {
     dir: PathBuf,
     pub(super) log: Log,
     /// The region number of each group.
@@ -54,7 +54,7 @@ pub struct RaftEngineStore {
     pub(super) ident: Option<(u64, u64)>,
     /// TiKV's apply state and members, by region number.
     region_metadata: BTreeMap<u64, RegionMetadata>,
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     all_files: Vec<StoreFile>,
     /// Keeps the server out while the store is read.
     _lock: Option<Box<dyn Held>>,
@@ -62,17 +62,17 @@ pub struct RaftEngineStore {
 
 /// The log files that raft-engine would read, the faults for gaps in the file numbers, and all
 /// files in the directory.
-type ListedFiles = (Vec<LogFile>, Vec<Fault>, Vec<StoreFile>);
+type ListedFiles = (Vec<LogFile>, Vec<Finding>, Vec<StoreFile>);
 
 /// Selects the log files that raft-engine would read, and reports gaps in the file numbers. If a
 /// queue has a gap, raft-engine ignores all of its files before the gap. In the result, the files
 /// of the rewrite queue come first.
-fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault>) {
+fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Finding>) {
     let name = |file: &StoreFile| {
         FileName::read(file.path.file_name()?.to_str()?).map(|name| (name, file.path.clone()))
     };
     let mut files: Vec<(FileName, PathBuf)> = all_files.iter().filter_map(name).collect();
-    files.order();
+    files.sort();
     let mut faults = Vec::new();
     for queue in [Queue::Rewrite, Queue::Append] {
         let in_queue = files.iter().filter(|(name, _)| name.queue == queue);
@@ -87,7 +87,7 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
              {before}.\nThe missing file may be in the server's spill-dir"
         );
         let found = Some(FileName { queue, number: *after }.text());
-        let fault = fault_with_expected(Code::MISSING_FILES, message, missing, found);
+        let fault = Finding::expecting(Code::MISSING_FILES, message, missing, found);
         let first = files.iter().find(|(name, _)| (name.queue, name.number) == (queue, *after));
         let place = first.map(|(_, path)| Place {
             file: Arc::from(path.as_path()),
@@ -105,24 +105,14 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
 }
 
 impl RaftEngineStore {
-    /// Opens the directory `dir` and reads all of it. Progress is reported to `watch`.
+    /// Opens the directory `dir` and reads all of it. Progress is reported to `watch`. With TiKV's
+    /// database `db`, every region that would keep TiKV from starting is reported (R118).
     ///
     /// # Errors
     /// `NotFound` if the directory contains no log files; `Unsupported` if TiKV encrypted the
     /// files, or if they are not a Raft log; `Stopped` if `watch` cancels; `Io`. Damage is not an
-    /// error: [`Store::opening_faults`] returns it.
-    pub fn open(
-        fs: &Arc<dyn Fs>,
-        dir: &Path,
-        lock: Option<Box<dyn Held>>,
-        watch: &mut OpeningWatch<'_>,
-    ) -> Result<RaftEngineStore, StoreError> {
-        RaftEngineStore::open_with_tikv_db(fs, dir, None, lock, watch)
-    }
-
-    /// Like [`RaftEngineStore::open`], but also reads TiKV's database `db` and reports every region
-    /// that would keep TiKV from starting (R118).
-    pub fn open_with_tikv_db(
+    /// error: [`Store::opening_findings`] returns it.
+    pub(crate) fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         db: Option<&Path>,
@@ -261,7 +251,7 @@ impl RaftEngineStore {
     }
 
     /// Facts about the store, one line each.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let count_of =
             |queue: Queue| self.log.files.iter().filter(|file| file.name.queue == queue).count();
         let mut evidence = vec![format!(
@@ -348,10 +338,10 @@ pub(super) fn tikv_expects_log_in(fs: &dyn Fs, dir: &Path) -> bool {
 }
 
 /// The fault for a TiKV node whose log is missing from `dir` (R118).
-pub(crate) fn missing_log(dir: &Path) -> Fault {
+pub(crate) fn missing_log(dir: &Path) -> Finding {
     let message = "the Raft log of this TiKV store is missing, and TiKV does not start without it \
         (\"Cannot find raft data set\")";
-    let fault = fault_with_expected(Code::STATE_MISMATCH, message, "files of raft-engine", None);
+    let fault = Finding::expecting(Code::STATE_MISMATCH, message, "files of raft-engine", None);
     fault.at(place_of(dir))
 }
 
@@ -370,9 +360,9 @@ fn newer_version(files: &[LogFile]) -> Option<&str> {
     newer(first).filter(|_| !others.is_empty() && others.iter().all(|it| newer(it) == newer(first)))
 }
 
-fn unsupported(path: &Path, what: &str, way_out: &str) -> StoreError {
-    let (what, way_out) = (what.to_owned(), way_out.to_owned());
-    StoreError::Unsupported { path: path.to_owned(), what, way_out }
+fn unsupported(path: &Path, what: &str, next_step: &str) -> StoreError {
+    let (what, next_step) = (what.to_owned(), next_step.to_owned());
+    StoreError::Unsupported { path: path.to_owned(), what, next_step }
 }
 
 /// Refuses a directory without log files, with files of a newer version, or with encrypted files.
@@ -527,8 +517,8 @@ impl Store for RaftEngineStore {
         self.metadata_of(group)?.region.joint.clone()
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.faults.clone()
     }
 
     /// Every batch was checked when the store was opened, and the lock has kept the server from
@@ -545,7 +535,8 @@ impl Store for RaftEngineStore {
         let torn = self.faults.iter().filter(|fault| fault.code == Code::TORN_WRITE);
         let torn = torn.filter_map(|fault| fault.place.as_ref()).map(|place| place.len_bytes);
         Ok(Checked {
-            faults: self.faults.clone(),
+            state: None,
+            findings: self.faults.clone(),
             checked_bytes: counts.bytes,
             torn_bytes: torn.sum(),
             counts: vec![
@@ -557,7 +548,7 @@ impl Store for RaftEngineStore {
         })
     }
 
-    fn space_notes(&self) -> Vec<Fault> {
+    fn space_findings(&self) -> Vec<Finding> {
         self.old_file_note().into_iter().collect()
     }
 

@@ -26,7 +26,7 @@ use crate::salvage::{
 };
 use raftlog_model::bytes::crc32_wrong_byte;
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Order, Place, Severity,
+    Code, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -35,7 +35,7 @@ use raftlog_vfs::{Fs, Held};
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 
 /// A damaged raft-engine directory, opened for repair.
-pub struct RaftEngineSalvage {
+pub(crate) struct RaftEngineSalvage {
     store: RaftEngineStore,
     /// For each group: the entries that are kept, and a description of what is missing.
     groups: BTreeMap<GroupId, (Option<IndexRange>, Salvaged)>,
@@ -43,7 +43,7 @@ pub struct RaftEngineSalvage {
     mended: Vec<Place>,
     /// Faults for missing files and missing regions. If no region is left, this holds all other
     /// faults too.
-    dropped: Vec<Fault>,
+    dropped: Vec<Finding>,
     /// Whether all that was written of a region may be lost.
     may_lack_groups: bool,
     /// Keeps the server out while the directory is read.
@@ -53,7 +53,7 @@ pub struct RaftEngineSalvage {
 impl RaftEngineSalvage {
     /// Opens the directory `dir`. `lock` is the directory's lock; `None` if the file system has no
     /// locks. `db` is TiKV's database, which records how far each region's log had reached.
-    pub fn open(
+    pub(crate) fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         db: Option<&Path>,
@@ -80,10 +80,10 @@ impl RaftEngineSalvage {
         }
         // R125 means that a region's stored state has the wrong last index. That is not a loss in
         // itself: the repaired log gets a new state, and missing entries are reported separately.
-        let is_dropped = |fault: &&Fault| {
+        let is_dropped = |fault: &&Finding| {
             fault.severity > Severity::Info && fault.code != Code::IMPOSSIBLE_STATE
         };
-        for fault in store.opening_faults().iter().filter(is_dropped) {
+        for fault in store.opening_findings().iter().filter(is_dropped) {
             let group = fault.group.as_ref().and_then(|group| groups.get_mut(group));
             match group {
                 Some((_, salvaged)) => salvaged.add_dropped(fault.clone()),
@@ -103,7 +103,7 @@ impl RaftEngineSalvage {
         }
         // R114 or R115 at the first byte means that nothing in a file can be read. This file may
         // have held entries and votes of any region.
-        let is_unread_file = |fault: &Fault| {
+        let is_unread_file = |fault: &Finding| {
             let place = fault.place.as_ref();
             matches!(fault.code, Code::TORN_WRITE | Code::DAMAGE)
                 && place.is_some_and(|place| place.offset_bytes == 0)
@@ -143,7 +143,7 @@ impl RaftEngineSalvage {
         // files (R116) and missing regions (R118) stay in `dropped`.
         if let Some((_, first)) = groups.values_mut().next() {
             let is_lost =
-                |fault: &Fault| matches!(fault.code, Code::MISSING_FILES | Code::STATE_MISMATCH);
+                |fault: &Finding| matches!(fault.code, Code::MISSING_FILES | Code::STATE_MISMATCH);
             let damage = dropped.iter().filter(|fault| !is_lost(fault));
             damage.for_each(|fault| first.add_dropped(fault.clone()));
             dropped.retain(is_lost);
@@ -156,7 +156,7 @@ impl RaftEngineSalvage {
 
 /// Whether `fault` is about a batch with a wrong checksum, or with a sector of zeros in its header. A
 /// power cut leaves such a batch, and so does damage to one that was acknowledged.
-fn may_be_damage(fault: &Fault, files: &[LogFile]) -> Result<bool, StoreError> {
+fn may_be_damage(fault: &Finding, files: &[LogFile]) -> Result<bool, StoreError> {
     let Some(place) = &fault.place else { return Ok(false) };
     let Some(file) = files.iter().find(|it| *it.source.path == *place.file) else {
         return Ok(false);
@@ -216,7 +216,7 @@ fn uncompacted(region: &Region) -> IndexRange {
 
 /// Sorts `ranges`, and joins those that overlap.
 fn joined(mut ranges: Vec<IndexRange>) -> Vec<IndexRange> {
-    ranges.order_by_key(|range| range.first());
+    ranges.sort_by_key(|range| range.first());
     ranges.dedup_by(|next, kept| {
         let overlaps = next.first() <= kept.last();
         if overlaps {
@@ -348,7 +348,7 @@ impl Salvage for RaftEngineSalvage {
         &self.mended
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &self.dropped
     }
 

@@ -17,11 +17,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::api::StoreError;
 use crate::containers::rocksdb::{CURRENT, Database, Logged};
 use crate::formats::raft_engine::states::{ApplyState, LocalState, RegionState, store_ident};
 use raftlog_model::{
-    Code, Fault, GroupId, HardState, IndexRange, LogId, LogIndex, Severity, SharedBytes, Term,
+    Code, Finding, GroupId, HardState, IndexRange, LogId, LogIndex, Severity, SharedBytes, Term,
 };
 use raftlog_vfs::Fs;
 
@@ -82,7 +82,7 @@ pub struct TikvDatabase {
     pub ident: Option<(u64, u64)>,
     /// The regions by number.
     pub regions: BTreeMap<u64, RegionMetadata>,
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
 }
 
 impl TikvDatabase {
@@ -147,7 +147,7 @@ impl TikvDatabase {
                     "{}: {what}.\nraftlog could not run all the startup checks of TiKV",
                     path.display()
                 );
-                fault_with_message(Code::UNCHECKED, found).as_severity(Severity::Warning)
+                Finding::note(Code::UNCHECKED, found).as_severity(Severity::Warning)
             }
             error => return Err(error),
         });
@@ -193,7 +193,7 @@ pub fn startup_fault(
     (local, last): (Option<LocalState>, Option<u64>),
     metadata: &RegionMetadata,
     look_up: &Lookup<'_>,
-) -> Result<Option<Fault>, StoreError> {
+) -> Result<Option<Finding>, StoreError> {
     let RegionState { is_removed, is_installing, members, .. } = &metadata.region;
     let begin =
         LogId { index: LogIndex(INITIAL_INDEX_AND_TERM), term: Term(INITIAL_INDEX_AND_TERM) };
@@ -213,7 +213,7 @@ pub fn startup_fault(
             the state of that snapshot is missing (\"failed to get raftstate from kv engine, when \
             recover from applying state\")";
         let fault =
-            fault_with_expected(Code::STATE_MISMATCH, message, "the state of a snapshot", None);
+            Finding::expecting(Code::STATE_MISMATCH, message, "the state of a snapshot", None);
         return Ok(Some(fault.in_group(group)));
     }
     let replacement = metadata.replacement(local.as_ref());
@@ -225,7 +225,7 @@ pub fn startup_fault(
              that snapshot replaces this log, so raftlog has not compared the log with it",
             local.last
         );
-        return Ok(replacement.map(|_| fault_with_message(Code::UNCHECKED, found).in_group(group)));
+        return Ok(replacement.map(|_| Finding::note(Code::UNCHECKED, found).in_group(group)));
     };
     let ends = match last {
         Some(last) => format!("the log ends at {last}"),
@@ -233,7 +233,7 @@ pub fn startup_fault(
     };
     let message = format!("this region prevents TiKV from starting: {why}; {ends}");
     let fault =
-        fault_with_expected(Code::STATE_MISMATCH, message, format!("entry {index}"), Some(ends));
+        Finding::expecting(Code::STATE_MISMATCH, message, format!("entry {index}"), Some(ends));
     Ok(Some(fault.in_group(group).at_index(LogIndex(index))))
 }
 
@@ -304,7 +304,7 @@ fn failed_check(
 
 /// Returns an R125 fault if a region's actual last index, `last`, differs from the one `recorded`
 /// in its state. TiKV needs the recorded last entry at startup.
-pub fn wrong_last_entry(group: &GroupId, last: Option<u64>, recorded: u64) -> Option<Fault> {
+pub fn wrong_last_entry(group: &GroupId, last: Option<u64>, recorded: u64) -> Option<Finding> {
     let last = last.filter(|last| recorded > 0 && *last != recorded)?;
     let missing = last.checked_add(1).map(LogIndex);
     let missing = missing.and_then(|first| IndexRange::new(first, LogIndex(recorded)));
@@ -318,6 +318,6 @@ pub fn wrong_last_entry(group: &GroupId, last: Option<u64>, recorded: u64) -> Op
         None => differs,
     };
     let (expected, found) = (format!("last entry {recorded}"), Some(last.to_string()));
-    let fault = fault_with_expected(Code::IMPOSSIBLE_STATE, message, expected, found);
+    let fault = Finding::expecting(Code::IMPOSSIBLE_STATE, message, expected, found);
     Some(fault.in_group(group).at_index(LogIndex(last)))
 }

@@ -6,11 +6,11 @@
 
 use std::ops::ControlFlow::Continue;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::api::StoreError;
 use crate::formats::raft_engine::batches::{Batch, Batches, LogFile};
 use crate::formats::raft_engine::format::{Header, Queue};
 use crate::formats::raft_engine::replay::Stop;
-use raftlog_model::{Code, Fault, Severity};
+use raftlog_model::{Code, Finding, Severity};
 
 /// Whether an interrupted write could explain the damaged entries in `batch`, the last batch of a
 /// file. In an append file it always could: raft-engine reuses these files, so their unwritten
@@ -26,12 +26,12 @@ pub fn may_be_torn(file: &LogFile, batch: &Batch) -> Result<bool, StoreError> {
 /// The fault for the position at which reading stopped: an interrupted write (R114) or damage
 /// (R115). `is_newest` says whether the file is the newest of its queue. A damaged last batch of
 /// the newest file cannot be distinguished from an interrupted write, and is treated as one.
-pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, StoreError> {
+pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Finding, StoreError> {
     let source = &file.source;
     let place = source.rest(stop.at);
     let fault = |code, message: String| {
         let expected = stop.kind.expected().unwrap_or_else(|| "a complete batch".to_owned());
-        fault_with_expected(code, message, expected, stop.kind.found()).at(place.clone())
+        Finding::expecting(code, message, expected, stop.kind.found()).at(place.clone())
     };
     let kind = &stop.kind;
     if is_newest && source.nonzero_from(stop.at, &mut |_| Continue(()))?.is_none() {
@@ -53,7 +53,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
                 Severity::Info,
             ),
         };
-        return Ok(fault_with_message(Code::TORN_WRITE, found).at(place).as_severity(severity));
+        return Ok(Finding::note(Code::TORN_WRITE, found).at(place).as_severity(severity));
     }
     if !is_newest {
         let message = format!(
@@ -102,7 +102,7 @@ fn first_after_purge(files: &[LogFile]) -> Option<&LogFile> {
 /// no rewrite file, or TiKV's only rewrite file ends after its header. A crash cannot cause this,
 /// because the server syncs the moved entries before it removes the append files. `None` in all
 /// other cases.
-pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option<Fault> {
+pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option<Finding> {
     let first = first_after_purge(files)?;
     let mut rewritten = files.iter().filter(|file| file.name.queue == Queue::Rewrite);
     let has_only_header = |file: &LogFile| {
@@ -121,17 +121,17 @@ pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option
         _ => return None,
     };
     let fault =
-        fault_with_expected(Code::MISSING_FILES, message, "a .rewrite file with entries", None);
+        Finding::expecting(Code::MISSING_FILES, message, "a .rewrite file with entries", None);
     Some(fault.at(file.source.place(0, 0)))
 }
 
 /// Reports that no append file is left (R116). The server never removes its newest one.
-pub fn missing_append_files(files: &[LogFile]) -> Option<Fault> {
+pub fn missing_append_files(files: &[LogFile]) -> Option<Finding> {
     let has_none = files.iter().all(|file| file.name.queue != Queue::Append);
     let file = files.first().filter(|_| has_none)?;
     let message = "the .raftlog files are missing, with the newest entries and votes.\nThey may be \
                    in the server's spill-dir";
-    let fault = fault_with_expected(Code::MISSING_FILES, message, "a .raftlog file", None);
+    let fault = Finding::expecting(Code::MISSING_FILES, message, "a .raftlog file", None);
     Some(fault.at(file.source.place(0, 0)))
 }
 
@@ -141,9 +141,9 @@ pub fn missing_append_files(files: &[LogFile]) -> Option<Fault> {
 pub fn lost_moved_entries(
     files: &[LogFile],
     file: &LogFile,
-    end: &Fault,
+    end: &Finding,
     written_by_tikv: bool,
-) -> Option<Fault> {
+) -> Option<Finding> {
     let place = end.place.clone()?;
     // Zeros after complete batches are normal, and so is a new file without batches. But if TiKV
     // has a single rewrite file, that file cannot be empty, because it holds at least the states of
@@ -162,5 +162,5 @@ pub fn lost_moved_entries(
          was interrupted while it was writing the file: compare this node with the others"
     );
     let severity = if is_empty { Severity::Error } else { Severity::Warning };
-    Some(fault_with_message(Code::MISSING_FILES, found).at(place).as_severity(severity))
+    Some(Finding::note(Code::MISSING_FILES, found).at(place).as_severity(severity))
 }

@@ -125,7 +125,7 @@ impl Dir {
 
     fn open(&self) -> RaftEngineStore {
         let fs: Arc<dyn Fs> = Arc::new(OsFs);
-        RaftEngineStore::open(&fs, self.0.path(), None, &mut unwatched).unwrap()
+        RaftEngineStore::open(&fs, self.0.path(), None, None, &mut unwatched).unwrap()
     }
 
     fn salvage(&self) -> RaftEngineSalvage {
@@ -149,7 +149,7 @@ fn indexes(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<(u64, u64)>
 }
 
 fn codes(store: &RaftEngineStore) -> Vec<(Code, Severity)> {
-    store.opening_faults().iter().map(|fault| (fault.code, fault.severity)).collect()
+    store.opening_findings().iter().map(|fault| (fault.code, fault.severity)).collect()
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn replacing_entries_in_the_append_queue_keeps_those_in_the_rewrite_queue() {
     let store = dir.open();
     let all = [indexes(6..=20, 1), indexes(21..=25, 3)].concat();
     assert_eq!(entries(&store, "7"), all);
-    assert!(codes(&store).is_empty(), "{:?}", store.opening_faults());
+    assert!(codes(&store).is_empty(), "{:?}", store.opening_findings());
     let state = store.state(&GroupId::named("7")).unwrap();
     assert_eq!(&*state.stable[&b"k"[..]].bytes, b"v");
 }
@@ -242,7 +242,7 @@ fn unreadable_entries_are_reported_with_their_region() {
     dir.change("1.raftlog", |bytes| bytes[second_batch_at + 30] ^= 4);
     let store = dir.open();
     assert_eq!(codes(&store), [(Code::DAMAGE, Severity::Error); 2]);
-    let reported = store.opening_faults()[0].to_string();
+    let reported = store.opening_findings()[0].to_string();
     assert!(
         reported.contains("entries 5 to 7 cannot be read") && reported.contains("broken entry"),
         "{reported}"
@@ -263,7 +263,7 @@ fn damaged_batches_at_the_same_offset_of_two_files_are_separate_faults() {
     for name in ["1.raftlog", "2.raftlog"] {
         dir.change(name, |bytes| bytes[MAGIC.len() + 16 + 30] ^= 4);
     }
-    let reported: Vec<_> = dir.open().opening_faults().iter().map(ToString::to_string).collect();
+    let reported: Vec<_> = dir.open().opening_findings().iter().map(ToString::to_string).collect();
     assert!(
         matches!(&reported[..], [one, two] if one.contains("1 to 4") && two.contains("5 to 8")),
         "{reported:?}"
@@ -296,7 +296,7 @@ fn a_damaged_batch_before_complete_ones_is_not_a_torn_write() {
     dir.change("1.raftlog", |bytes| bytes[MAGIC.len() + 16 + 5] ^= 1);
     let store = dir.open();
     assert_eq!(codes(&store), [(Code::DAMAGE, Severity::Error)]);
-    assert!(store.opening_faults()[0].to_string().contains("valid batches follow"));
+    assert!(store.opening_findings()[0].to_string().contains("valid batches follow"));
 }
 
 #[test]
@@ -373,7 +373,7 @@ fn a_region_that_stops_tikv_from_starting_is_reported_with_the_reason() {
         let batch = batch().entries(region, 3..=6, 1).put(region, b"R", &local_state(commit));
         let store = Dir::new(&[("1.raftlog", &[batch.put(region, &key, &value)])]).open();
         let reported: Vec<String> =
-            store.opening_faults().iter().map(ToString::to_string).collect();
+            store.opening_findings().iter().map(ToString::to_string).collect();
         match reason {
             None => assert!(reported.is_empty(), "{reported:?}"),
             Some(reason) => {
@@ -399,11 +399,11 @@ fn an_empty_rewrite_file_means_lost_entries_only_if_tikv_wrote_the_log() {
     {
         let dir = Dir::new(&[("1.rewrite", &[]), ("3.raftlog", &[batch])]);
         let store = dir.open();
-        assert_eq!(codes(&store), lost, "{:?}", store.opening_faults());
+        assert_eq!(codes(&store), lost, "{:?}", store.opening_findings());
         // raft-engine preallocates space and releases it when it closes the file. So a file that
         // was not closed ends in zeros. They are reported, but only as information.
         dir.change("1.rewrite", |bytes| bytes.resize(4096, 0));
         let store = dir.open();
-        assert_eq!(codes(&store), [lost, vec![zeros]].concat(), "{:?}", store.opening_faults());
+        assert_eq!(codes(&store), [lost, vec![zeros]].concat(), "{:?}", store.opening_findings());
     }
 }

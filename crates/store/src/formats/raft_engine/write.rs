@@ -32,7 +32,7 @@ const ADD_ENTRIES: [u8; 1] = [1];
 const PUT_KEY: [u8; 2] = [3, 1];
 
 /// A raft-engine directory that is being written.
-pub struct RaftEngineSink {
+pub(crate) struct RaftEngineSink {
     partial: PartialTarget,
     /// The path of the only file.
     path: PathBuf,
@@ -71,14 +71,14 @@ fn region_number(group: &GroupId) -> Option<u64> {
 }
 
 /// Why raft-engine cannot hold a group with this name; `None` if it can.
-pub fn refused_group(group: &GroupId) -> Option<String> {
+pub(crate) fn refused_group(group: &GroupId) -> Option<String> {
     let name = group.name().filter(|_| region_number(group).is_none())?;
     Some(format!("raft-engine group names must be numbers, but this group is called {name:?}"))
 }
 
 impl RaftEngineSink {
     /// Creates an empty directory under the target's temporary name.
-    pub fn create(target: Target) -> Result<RaftEngineSink, StoreError> {
+    pub(crate) fn create(target: Target) -> Result<RaftEngineSink, StoreError> {
         let partial = PartialTarget::directory(target)?;
         let path =
             partial.path().join(FileName { queue: Queue::Append, number: FILE_NUMBER }.text());

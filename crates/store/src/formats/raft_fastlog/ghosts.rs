@@ -4,12 +4,12 @@
 //! On a healthy server, each compaction leaves one ghost before the start of the log. Such a ghost
 //! is harmless, so it is only noted.
 
-use crate::api::{Reading, StoreError, fault_with_expected, fault_with_message, indexes};
+use crate::api::{Reading, StoreError, indexes};
 use crate::formats::raft_fastlog::records::Records;
 use crate::formats::raft_fastlog::replay::Replay;
 use crate::io::sparse_index::{Pieces, Walk};
 use crate::io::window::Source;
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Severity, Term};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
 
 /// Maximum number of ghosts that are reported individually.
 const REPORTED_MAX: usize = 1_000;
@@ -20,7 +20,7 @@ pub fn faults(
     source: &Source,
     replay: &Replay,
     reading: Reading,
-) -> Result<Vec<Fault>, StoreError> {
+) -> Result<Vec<Finding>, StoreError> {
     let Replay { without_ghosts, ghosts, .. } = replay;
     let bounds = without_ghosts.bounds();
     let expected = match bounds {
@@ -38,7 +38,7 @@ pub fn faults(
             "a deleted entry that reappears after a restart: {}",
             consequence(index, term, bounds, ghosts)
         );
-        let fault = fault_with_expected(Code::GHOST, message, expected.clone(), None);
+        let fault = Finding::expecting(Code::GHOST, message, expected.clone(), None);
         let fault = fault.in_group(&GroupId::Unnamed).at_index(index).at_term(term);
         let fault = fault.at(source.place(ghost.offset_bytes, ghost.len_bytes));
         faults.push(match is_harmless(index) {
@@ -49,7 +49,7 @@ pub fn faults(
     let unreported = ghosts.entry_count().saturating_sub(faults.len() as u64);
     if unreported > 0 {
         let found = format!("{unreported} more deleted entries that reappear after a restart");
-        let fault = fault_with_message(Code::GHOST, found).in_group(&GroupId::Unnamed);
+        let fault = Finding::note(Code::GHOST, found).in_group(&GroupId::Unnamed);
         // The unreported ghosts have the highest indexes. If the last is harmless, all of them are.
         faults.push(match ghosts.bounds().is_some_and(|ghosts| is_harmless(ghosts.last())) {
             true => fault.as_severity(Severity::Info),

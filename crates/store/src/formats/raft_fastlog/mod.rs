@@ -24,8 +24,8 @@ use raftlog_model::ByteOrder;
 pub use crate::api::Reading;
 pub(crate) use driver::RaftFastlogDriver;
 pub use read::RaftFastlogStore;
-pub use salvage::RaftFastlogSalvage;
-pub use write::RaftFastlogSink;
+pub(crate) use salvage::RaftFastlogSalvage;
+pub(crate) use write::RaftFastlogSink;
 
 /// What the simulator finds with the writes and the loader of tidwall/raft-fastlog 0.1.0, the worst
 /// first. A runbook puts these sentences and the next in single quotes.
@@ -53,7 +53,7 @@ pub const SIMULATION_CAVEAT: &str =
 const ORDER: ByteOrder = ByteOrder::Little;
 
 /// What a raft-fastlog file can hold.
-pub static PROFILE: Profile = Profile {
+pub(crate) static PROFILE: Profile = Profile {
     format: Format::RaftFastlog,
     schema: "raft-fastlog",
     holds: Holds {

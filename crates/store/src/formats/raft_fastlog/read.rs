@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::api::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LogSource, OpeningStep,
     OpeningWatch, Profile, Reading, Record, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space,
-    Store, StoreError, StoreFile, fault_with_message, reject_named_group, unwatched,
+    Store, StoreError, StoreFile, reject_named_group, unwatched,
 };
 use crate::codec::{hard_state, integer_fault, stable_value};
 use crate::formats::raft_fastlog::records::Records;
@@ -18,7 +18,7 @@ use crate::io::lock::describe_writers;
 use crate::io::sparse_index::{Pieces, Walk, join_runs};
 use crate::io::window::Source;
 use raftlog_model::remedy::{Remedy, RepairEffect};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Severity, StableMap};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity, StableMap};
 use raftlog_vfs::{Fs, Writers};
 
 /// A raft-fastlog file, opened read-only. The format has no lock, so the server may write at the
@@ -31,23 +31,35 @@ pub struct RaftFastlogStore {
     pub(super) entries: Pieces,
     stable: StableMap,
     /// Faults found at the end of the file and in the stable keys.
-    pub(super) faults: Vec<Fault>,
+    pub(super) faults: Vec<Finding>,
     /// Faults for ghosts, with severities that reflect their effect on a server.
-    ghost_faults: Vec<Fault>,
+    ghost_faults: Vec<Finding>,
     /// All of `faults`, followed by `ghost_faults` downgraded to `Info`.
-    opening_faults: Vec<Fault>,
+    opening_faults: Vec<Finding>,
     /// Describes the processes that use the file.
     writers: String,
     files: [StoreFile; 1],
 }
 
 impl RaftFastlogStore {
+    /// Adds the remedy that only this reader knows.
+    fn with_remedy(&self, finding: &Finding) -> Finding {
+        // A copy would keep an entry that the zeros have changed, and hide what they have replaced.
+        let needs_repair = self.replay.incomplete.as_ref().is_some_and(|incomplete| {
+            matches!(incomplete.stop, Stop::Zeros { .. }) || incomplete.intact_entry_count() > 0
+        });
+        if finding.code == Code::TORN_WRITE && needs_repair {
+            return finding.clone().with_remedy(Remedy::Repair(RepairEffect::Saves));
+        }
+        finding.clone()
+    }
+
     /// Opens the file at `path` and reads all of its records. `writers` describes the processes
     /// that use it.
     ///
     /// # Errors
     /// `NotFound` for an empty file, and any I/O error. Damage is not an error:
-    /// [`Store::opening_faults`] returns it.
+    /// [`Store::opening_findings`] returns it.
     pub fn open(
         fs: &dyn Fs,
         path: &Path,
@@ -61,7 +73,7 @@ impl RaftFastlogStore {
     ///
     /// # Errors
     /// The errors of [`RaftFastlogStore::open`], and `Stopped` if `watch` cancels.
-    pub fn open_watched(
+    pub(crate) fn open_watched(
         fs: &dyn Fs,
         path: &Path,
         reading: Reading,
@@ -79,7 +91,7 @@ impl RaftFastlogStore {
         }
         let progress = &mut |done_bytes| watch(OpeningStep { done_bytes, total_bytes: size_bytes });
         let replay = replay(&source, progress)?;
-        let mut faults: Vec<Fault> =
+        let mut faults: Vec<Finding> =
             tail::tail_fault(&source, &replay, progress)?.into_iter().collect();
         faults.extend(replay.faults.iter().cloned());
         let mut stable = StableMap::new();
@@ -90,7 +102,7 @@ impl RaftFastlogStore {
             stable.insert(key.clone(), stable_value(key, stored.value.clone(), ORDER));
         }
         let ghost_faults = ghosts::faults(&source, &replay, reading)?;
-        let as_information = |fault: &Fault| fault.clone().as_severity(Severity::Info);
+        let as_information = |fault: &Finding| fault.clone().as_severity(Severity::Info);
         let opening_faults =
             faults.iter().cloned().chain(ghost_faults.iter().map(as_information)).collect();
         let mut entries = replay.without_ghosts.clone();
@@ -116,7 +128,7 @@ impl RaftFastlogStore {
     }
 
     /// Returns two lines: whether ghosts are included, and which processes use the file.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let ghosts = self.replay.ghosts.entry_count();
         let reading = match (self.reading, ghosts) {
             (reading, 0) => {
@@ -148,14 +160,14 @@ impl RaftFastlogStore {
     }
 
     /// Notes about data that the format cannot verify.
-    fn unchecked_notes(&self) -> [Fault; 2] {
+    fn unchecked_notes(&self) -> [Finding; 2] {
         let unchecked = format!(
             "this format has no checksums: {} bytes of indexes, terms, data and values cannot be \
              checked",
             self.unchecked_bytes()
         );
         let words = [unchecked, self.writers.clone()];
-        words.map(|found| fault_with_message(Code::UNCHECKED, found).in_group(&GroupId::Unnamed))
+        words.map(|found| Finding::note(Code::UNCHECKED, found).in_group(&GroupId::Unnamed))
     }
 }
 
@@ -203,14 +215,6 @@ impl RecordScan for RaftFastlogStore {
 }
 
 impl Store for RaftFastlogStore {
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        let incomplete = self.replay.incomplete.as_ref()?;
-        // A copy would keep an entry that the zeros have changed, and hide what they have replaced.
-        let ends_in_zeros = matches!(incomplete.stop, Stop::Zeros { .. });
-        (fault.code == Code::TORN_WRITE && (ends_in_zeros || incomplete.intact_entry_count() > 0))
-            .then_some(Remedy::Repair(RepairEffect::Saves))
-    }
-
     fn format(&self) -> Format {
         Format::RaftFastlog
     }
@@ -219,8 +223,8 @@ impl Store for RaftFastlogStore {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.opening_faults
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.opening_faults.iter().map(|fault| self.with_remedy(fault)).collect()
     }
 
     /// Reports the faults found when the file was opened, whatever the level. Opening reads every
@@ -238,8 +242,10 @@ impl Store for RaftFastlogStore {
             + counts.deletions;
         let is_torn = self.faults.iter().any(|fault| fault.code == Code::TORN_WRITE);
         let torn_bytes = self.source.size_bytes.saturating_sub(self.replay.end);
+        let findings = [&self.faults[..], &self.ghost_faults, &self.unchecked_notes()].concat();
         Ok(Checked {
-            faults: [&self.faults[..], &self.ghost_faults, &self.unchecked_notes()].concat(),
+            state: None,
+            findings: findings.iter().map(|finding| self.with_remedy(finding)).collect(),
             checked_bytes: counts.framing_bytes,
             torn_bytes: if is_torn { torn_bytes } else { 0 },
             counts: vec![

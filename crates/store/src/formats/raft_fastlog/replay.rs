@@ -10,7 +10,7 @@ use crate::formats::raft_fastlog::format::{DELETE_RANGE_BYTES, ENTRIES_HEAD_BYTE
 use crate::formats::raft_fastlog::records::{Item, Records, Stop};
 use crate::io::sparse_index::{Builder, FilePosition, Piece, Pieces};
 use crate::io::window::Source;
-use raftlog_model::{Code, Fault, FaultKind, GroupId, SharedBytes};
+use raftlog_model::{Code, FaultKind, Finding, GroupId, SharedBytes};
 
 /// Maximum number of stable keys that are kept.
 const KEYS_MAX: usize = 1 << 16;
@@ -77,7 +77,7 @@ pub struct Replay {
     /// The incomplete record after the complete ones, if any.
     pub incomplete: Option<Incomplete>,
     /// Faults found in the stable keys.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Size of all keys and values in `stable`.
     stable_bytes: u64,
     /// Groups consecutive entries into the runs ("pieces") that `without_ghosts` stores.
@@ -258,6 +258,6 @@ impl Replay {
         let kind = FaultKind::field("number or size of the state keys", expected, "higher");
         let place = source.place(record_at, end.saturating_sub(record_at));
         self.faults
-            .push(Fault::new(Code::IMPOSSIBLE_STATE, kind).at(place).in_group(&GroupId::Unnamed));
+            .push(Finding::new(Code::IMPOSSIBLE_STATE, kind).at(place).in_group(&GroupId::Unnamed));
     }
 }

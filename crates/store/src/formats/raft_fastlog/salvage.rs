@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use crate::api::{
     Entries, Format, LogSource, OpeningStep, OpeningWatch, Reading, Store, StoreError, StoreFile,
-    fault_with_message, indexes, io_error,
+    indexes, io_error,
 };
 use crate::formats::raft_fastlog::RaftFastlogStore;
 use crate::formats::raft_fastlog::format::{
@@ -32,12 +32,12 @@ use crate::io::sparse_index::StoredEntry;
 use crate::io::window::Source;
 use crate::salvage::{CorrectedView, Remnant, Salvage, Salvaged, StateOrigin, add_run};
 use raftlog_model::{
-    Code, EntryHead, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+    Code, EntryHead, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
 };
 use raftlog_vfs::{Fs, OpenMode, Writers};
 
 /// A damaged raft-fastlog file, opened for repair.
-pub struct RaftFastlogSalvage {
+pub(crate) struct RaftFastlogSalvage {
     store: RaftFastlogStore,
     salvaged: Salvaged,
     /// See [`Remnant::breaks`].
@@ -46,12 +46,12 @@ pub struct RaftFastlogSalvage {
     mended: Vec<Place>,
     /// A warning about deleted entries that would reappear if a server loaded the source. The
     /// repaired log does not contain them.
-    warnings: Vec<Fault>,
+    warnings: Vec<Finding>,
 }
 
 impl RaftFastlogSalvage {
     /// Opens the file at `path`. `writers` describes the processes that use it.
-    pub fn open(
+    pub(crate) fn open(
         fs: &Arc<dyn Fs>,
         path: &Path,
         writers: &Writers,
@@ -61,7 +61,7 @@ impl RaftFastlogSalvage {
         // Read the log as the server held it in memory, so that deleted entries stay deleted.
         let reading = Reading::Meant;
         let mut store = RaftFastlogStore::open_watched(fs.as_ref(), path, reading, writers, watch)?;
-        let is_damaged = store.opening_faults().iter().any(|fault| fault.code == Code::DAMAGE);
+        let is_damaged = store.opening_findings().iter().any(|fault| fault.code == Code::DAMAGE);
         // An entry with index 0 counts as damage: no server writes one, and the repaired log could
         // not hold it.
         let has_index_0 = store.entries.bounds().is_some_and(|all| all.first() == LogIndex(0));
@@ -104,7 +104,7 @@ impl RaftFastlogSalvage {
                 len_bytes: range.end - range.start,
             };
             salvaged.add_dropped(
-                fault_with_message(Code::DAMAGE, found).at(place).in_group(&GroupId::Unnamed),
+                Finding::note(Code::DAMAGE, found).at(place).in_group(&GroupId::Unnamed),
             );
         }
         for fault in &store.faults {
@@ -122,7 +122,7 @@ impl RaftFastlogSalvage {
         }
         let ghosts = store.replay.ghosts.entry_count();
         let found = format!("deleted entries that reappear after a restart: {ghosts}");
-        let fault = fault_with_message(Code::GHOST, found).as_severity(Severity::Warning);
+        let fault = Finding::note(Code::GHOST, found).as_severity(Severity::Warning);
         let warnings =
             if ghosts > 0 { vec![fault.in_group(&GroupId::Unnamed)] } else { Vec::new() };
         Ok(RaftFastlogSalvage { store, salvaged, breaks, mended: mended_places, warnings })
@@ -249,8 +249,8 @@ fn replace_damage(
 fn keep_complete_entries(
     overlay: &mut CorrectedView,
     store: &RaftFastlogStore,
-) -> Result<Option<Fault>, StoreError> {
-    let (source, is_torn) = (&store.source, |fault: &Fault| fault.code == Code::TORN_WRITE);
+) -> Result<Option<Finding>, StoreError> {
+    let (source, is_torn) = (&store.source, |fault: &Finding| fault.code == Code::TORN_WRITE);
     let Some(incomplete) = store.replay.incomplete.filter(|_| store.faults.iter().any(is_torn))
     else {
         return Ok(None);
@@ -280,9 +280,7 @@ fn keep_complete_entries(
          more entries are missing: take another copy"
     );
     Ok(Some(
-        fault_with_message(Code::TORN_WRITE, found)
-            .at(source.rest(end))
-            .in_group(&GroupId::Unnamed),
+        Finding::note(Code::TORN_WRITE, found).at(source.rest(end)).in_group(&GroupId::Unnamed),
     ))
 }
 
@@ -432,7 +430,7 @@ impl Salvage for RaftFastlogSalvage {
         &self.mended
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &self.warnings
     }
 

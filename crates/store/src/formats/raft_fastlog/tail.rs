@@ -7,13 +7,13 @@
 
 use std::ops::ControlFlow;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::api::StoreError;
 use crate::formats::raft_fastlog::format::ENTRY_HEAD_BYTES;
 use crate::formats::raft_fastlog::records::Stop;
 use crate::formats::raft_fastlog::replay::{Incomplete, Replay};
 use crate::formats::raft_fastlog::search::{Next, find_next};
 use crate::io::window::Source;
-use raftlog_model::{Code, Fault, FaultKind, GroupId, Severity};
+use raftlog_model::{Code, FaultKind, Finding, GroupId, Severity};
 
 const REFUSED: &str = "the server rejects such a file and does not start";
 
@@ -24,7 +24,7 @@ pub fn tail_fault(
     source: &Source,
     replay: &Replay,
     progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-) -> Result<Option<Fault>, StoreError> {
+) -> Result<Option<Finding>, StoreError> {
     let Some(incomplete) = &replay.incomplete else {
         return Ok(None);
     };
@@ -33,7 +33,7 @@ pub fn tail_fault(
     let fault = match incomplete.stop {
         Stop::End => return Ok(None),
         Stop::TooLarge { what, value, limit } => {
-            Fault::new(Code::DAMAGE, FaultKind::Bounds { what, value, limit })
+            Finding::new(Code::DAMAGE, FaultKind::Bounds { what, value, limit })
         }
         Stop::Zeros { at } => zeros_fault(incomplete, source.size_bytes.saturating_sub(at)),
         Stop::NoRecord { byte } => {
@@ -42,7 +42,7 @@ pub fn tail_fault(
             let message =
                 format!("no record begins here{next}; nothing from here on is read; {REFUSED}");
             let found = Some(format!("{byte:02x}"));
-            fault_with_expected(
+            Finding::expecting(
                 Code::DAMAGE,
                 message,
                 "a record marker (hex 28, 29, 5b or 5d)",
@@ -57,12 +57,7 @@ pub fn tail_fault(
                      begins at {at}: a length or a count was changed; nothing from here on is \
                      read; {REFUSED}"
                 );
-                fault_with_expected(
-                    Code::DAMAGE,
-                    message,
-                    format!("an end at {at} or before"),
-                    None,
-                )
+                Finding::expecting(Code::DAMAGE, message, format!("an end at {at} or before"), None)
             }
         },
     };
@@ -71,7 +66,7 @@ pub fn tail_fault(
     Ok(Some(fault.at(source.rest(incomplete.record_at)).in_group(&GroupId::Unnamed)))
 }
 
-fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
+fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Finding {
     let what = match incomplete.entries {
         Some((_, count)) => format!(
             "{} of the {count} entries in the last record are known to be intact; {}",
@@ -80,7 +75,7 @@ fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
         ),
         None => "the record before them may be incomplete".to_owned(),
     };
-    fault_with_message(
+    Finding::note(
         Code::TORN_WRITE,
         format!("the file ends in {zero_bytes} zero bytes: {what}; {REFUSED}"),
     )
@@ -94,13 +89,13 @@ fn left_out(incomplete: &Incomplete) -> &'static str {
     }
 }
 
-fn torn_fault(incomplete: &Incomplete, needed_bytes: u64) -> Fault {
+fn torn_fault(incomplete: &Incomplete, needed_bytes: u64) -> Finding {
     let what = match incomplete.entries {
         Some((complete, count)) => format!("{complete} of its {count} entries are complete"),
         None => format!("it would need {needed_bytes} bytes"),
     };
     let left_out = left_out(incomplete);
-    fault_with_message(
+    Finding::note(
         Code::TORN_WRITE,
         format!("the last record is torn: {what}; {left_out}; {REFUSED}"),
     )

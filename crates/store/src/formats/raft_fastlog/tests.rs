@@ -95,7 +95,7 @@ fn entries_of_any_size_are_read_back() {
     all.extend(sizes.iter().zip(5_000..).map(|(size, n)| entry(n, 90, &vec![n as u8; *size])));
     write_log(&fs, &all);
     let store = open_log(fs.as_ref(), Reading::Meant);
-    assert_eq!(store.opening_faults(), []);
+    assert_eq!(store.opening_findings(), []);
     assert!(entries_of(&store, IndexRange::ALL) == all);
     let found = store.state(&GroupId::Unnamed).expect("state");
     assert_eq!(found.hard, state().hard);
@@ -195,7 +195,7 @@ fn only_the_last_value_of_a_key_is_kept() {
     let found = store.state(&GroupId::Unnamed).expect("state");
     assert_eq!(found.hard.term, Some(Term(2)));
     assert_eq!(found.stable.len(), 2);
-    let codes: Vec<Code> = store.opening_faults().iter().map(|fault| fault.code).collect();
+    let codes: Vec<Code> = store.opening_findings().iter().map(|fault| fault.code).collect();
     assert_eq!(codes, [Code::IMPOSSIBLE_STATE], "a term of five bytes");
     let mut statuses = Vec::new();
     let scanned = store.scan(&mut |record| {
@@ -225,9 +225,9 @@ fn a_rewritten_file_is_read_in_index_order() {
     let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(())).expect("checked");
     // R128 only notes that the format has no checksums.
     assert!(
-        checked.faults.iter().all(|fault| fault.code == Code::UNCHECKED),
+        checked.findings.iter().all(|fault| fault.code == Code::UNCHECKED),
         "{:?}",
-        checked.faults
+        checked.findings
     );
 }
 
@@ -257,7 +257,7 @@ fn a_log_is_missing_or_complete_after_a_power_cut() {
             return false;
         }
         let store = open_log(&fs, Reading::Meant);
-        assert_eq!(store.opening_faults(), [], "{case}");
+        assert_eq!(store.opening_findings(), [], "{case}");
         assert!(entries_of(&store, IndexRange::ALL) == all, "{case}");
         true
     };

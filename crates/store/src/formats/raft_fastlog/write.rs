@@ -11,7 +11,7 @@ use crate::formats::raft_fastlog::format::{
 use crate::formats::raft_fastlog::recognise::PLAUSIBLE_INDEX_OR_TERM_END;
 use crate::formats::raft_fastlog::{ORDER, PROFILE};
 use crate::target::{LogSink, PartialTarget, Sealed, Target};
-use raftlog_model::{Code, Entry, Fault, FaultKind, GroupId, IoError, LogIndex, LogState};
+use raftlog_model::{Code, Entry, FaultKind, Finding, GroupId, IoError, LogIndex, LogState};
 use raftlog_vfs::VfsFile;
 
 /// Maximum number of entries in a record.
@@ -22,7 +22,7 @@ const WRITE_BYTES: usize = 1 << 20;
 const DIRECT_BYTES: usize = 256 << 10;
 
 /// A raft-fastlog file that is being written.
-pub struct RaftFastlogSink {
+pub(crate) struct RaftFastlogSink {
     partial: PartialTarget,
     file: Box<dyn VfsFile>,
     /// Buffered bytes, to be written at file offset `at`.
@@ -38,7 +38,7 @@ impl RaftFastlogSink {
     ///
     /// # Errors
     /// When the file cannot be created.
-    pub fn create(target: Target) -> Result<RaftFastlogSink, StoreError> {
+    pub(crate) fn create(target: Target) -> Result<RaftFastlogSink, StoreError> {
         let (partial, file) = PartialTarget::file(target)?;
         let bytes = Vec::with_capacity(WRITE_BYTES + DIRECT_BYTES);
         Ok(RaftFastlogSink { partial, file, bytes, at: 0, has_group: false, last_index: None })
@@ -65,7 +65,7 @@ impl RaftFastlogSink {
         let data = entry.payload_bytes();
         let invalid = |kind| {
             let fault =
-                Fault::new(Code::UNDECODABLE, kind).at_index(entry.index).at_term(entry.term);
+                Finding::new(Code::UNDECODABLE, kind).at_index(entry.index).at_term(entry.term);
             StoreError::from(fault.in_group(&GroupId::Unnamed))
         };
         if data.len() as u64 > DATA_BYTES_MAX {

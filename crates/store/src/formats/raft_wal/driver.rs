@@ -9,7 +9,6 @@ use crate::formats::raft_wal::format::MAGIC_AND_VERSION;
 use crate::formats::raft_wal::{META_FILE, PROFILE, RaftWalSalvage, RaftWalSink, RaftWalStore};
 use crate::salvage::Salvage;
 use crate::target::{LogSink, Target};
-use raftlog_model::{Fault, Finding};
 use raftlog_vfs::Fs;
 
 pub(crate) struct RaftWalDriver;
@@ -82,23 +81,15 @@ impl Driver for RaftWalDriver {
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
-        self.open_or_find(opening)?.map_err(|finding| Fault::from(&*finding).into())
-    }
-
-    fn open_or_find(
-        &self,
-        opening: &mut Opening<'_>,
-    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
         let (fs, path) = (opening.fs, opening.store);
-        let store = match opening.options.live {
-            true => Ok(RaftWalStore::open_live(fs, path)?),
-            false => {
-                let lock = opening.lock_if_there(&path.join(META_FILE))?;
-                RaftWalStore::open_unless_list_is_lost(fs, path, lock)?
-            }
+        let store = if opening.options.live {
+            RaftWalStore::open_live(fs, path)?
+        } else {
+            let lock = opening.lock_if_there(&path.join(META_FILE))?;
+            RaftWalStore::open(fs, path, lock)?
         };
-        opening.evidence.extend(store.iter().flat_map(RaftWalStore::evidence));
-        Ok(store.map(|store| Box::new(store) as _))
+        opening.evidence.extend(store.evidence());
+        Ok(Box::new(store))
     }
 
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {

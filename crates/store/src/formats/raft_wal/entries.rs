@@ -13,7 +13,7 @@ use crate::formats::raft_wal::segment::{HeaderState, Segment};
 use crate::formats::raft_wal::survey::{batch_fault, too_large, wrong_index};
 use crate::io::sparse_index::until_disk_error;
 use crate::io::window::Source;
-use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place};
+use raftlog_model::{Code, FaultKind, Finding, IndexRange, LogIndex, Place};
 
 /// An entry, or the reason it cannot be read.
 type Item = Result<Located, StoreError>;
@@ -193,14 +193,14 @@ impl<'s> SegmentReader<'s> {
         let Some(max) = self.segment.max else { return Ok(false) };
         let name = format!("{next} to {max}");
         let kind = FaultKind::Missing { what: "the range of entries", name };
-        Err(Fault::new(Code::DAMAGE, kind).at(self.file.rest(at)).at_index(LogIndex(next)).into())
+        Err(Finding::new(Code::DAMAGE, kind).at(self.file.rest(at)).at_index(LogIndex(next)).into())
     }
 
     /// Decodes the entry in `frame`, which should have the index `index`.
     fn entry(&mut self, frame: EntryFrame, index: LogIndex) -> Result<Located, StoreError> {
         let place = frame.place(self.file);
         let undecodable =
-            |kind| Fault::new(Code::UNDECODABLE, kind).at(place.clone()).at_index(index);
+            |kind| Finding::new(Code::UNDECODABLE, kind).at(place.clone()).at_index(index);
         if u64::from(frame.payload_bytes) > PAYLOAD_BYTES_MAX {
             return Err(undecodable(too_large(frame.payload_bytes.into())).into());
         }

@@ -28,7 +28,7 @@ use crate::formats::raft_wal::read::RaftWalStore;
 use crate::formats::raft_wal::segment::Segment;
 use crate::io::files::metadata;
 use crate::io::window::Source;
-use raftlog_model::{Fault, GroupId, IndexRange, Order, Place};
+use raftlog_model::{Finding, GroupId, IndexRange, Place};
 use raftlog_vfs::{Fs, OpenMode, VfsFile};
 
 /// Maximum number of attempts to read a list that changes while it is being read.
@@ -84,7 +84,7 @@ impl RaftWalFollower {
         let opened = fs.open(&path, OpenMode::Read).ok();
         let identity = fs.metadata(&path).ok().map(|found| found.identity);
         let mut infos = store.meta.segment_list.segments.clone().unwrap_or_default();
-        infos.order_by_key(|info| info.base_index);
+        infos.sort_by_key(|info| info.base_index);
         let next = last.max.map_or(last.index_of(batch.ordinal), |max| max.saturating_add(1));
         Some(RaftWalFollower {
             fs: Arc::clone(fs),
@@ -123,7 +123,7 @@ impl RaftWalFollower {
                 return Err(fault.into());
             }
             let mut infos = read.segment_list.segments.unwrap_or_default();
-            infos.order_by_key(|info| info.base_index);
+            infos.sort_by_key(|info| info.base_index);
             let newest = self.infos.iter().map(|info| info.id).max();
             let new_segments = infos.iter().filter(|info| Some(info.id) > newest);
             // New segments replace all older entries from their first index on.
@@ -213,7 +213,7 @@ impl RaftWalFollower {
         &mut self,
         segment: &Segment,
         reading: &SegmentReader<'_>,
-        fault: Fault,
+        fault: Finding,
         visit: &mut FollowVisit<'_>,
     ) -> Option<Stop> {
         self.checksum_failures = self.checksum_failures.saturating_add(1);

@@ -6,7 +6,7 @@ use crate::api::StoreError;
 use crate::formats::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader, HEADER_BYTES};
 use crate::io::window::{Source, Window};
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::{Code, Fault, FaultKind, Place};
+use raftlog_model::{Code, FaultKind, Finding, Place};
 
 /// Batch checksums are computed in chunks of this size, to limit memory use.
 const CHECKSUM_PART_BYTES: usize = 1 << 20;
@@ -88,14 +88,14 @@ impl Batch {
         self.start.max(HEADER_BYTES)
     }
 
-    pub fn fault(&self, file: &Source) -> Fault {
+    pub fn fault(&self, file: &Source) -> Finding {
         let kind = FaultKind::Checksum {
             what: "a batch",
             expected: format!("{:08x}", self.stored_checksum),
             found: format!("{:08x}", self.computed_checksum),
         };
         let place = file.place(self.start, self.end().saturating_sub(self.start));
-        Fault::new(Code::DAMAGE, kind).at(place)
+        Finding::new(Code::DAMAGE, kind).at(place)
     }
 }
 

@@ -5,17 +5,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{StoreError, fault_with_message, indexes, io_error};
+use crate::api::{StoreError, indexes, io_error};
 use crate::formats::raft_wal::META_FILE;
 use crate::formats::raft_wal::format::{SUFFIX, SegmentName};
 use crate::formats::raft_wal::meta::{SegmentInfo, SegmentList};
 use crate::formats::raft_wal::segment::Segment;
-use raftlog_model::{Code, Fault, Finding, Place, Rule, Severity};
+use raftlog_model::{Code, Finding, Place, Severity};
 use raftlog_vfs::Fs;
 
 /// Finds contradictions in the segment list (R116), and anything in it that raft-wal refuses or
 /// misreads (R121). `place` is the location of the list.
-pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fault> {
+pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Finding> {
     let infos = state.segments.as_deref().unwrap_or_default();
     let name = |info: &SegmentInfo| info.name().file_name();
     let sealed = || infos.iter().filter(|info| info.is_sealed());
@@ -57,8 +57,8 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
         );
         found.push((Code::REFUSED_DATA, words));
     }
-    let fault = |(code, words)| Fault { place: place.cloned(), ..fault_with_message(code, words) };
-    let mut faults: Vec<Fault> = found.into_iter().map(fault).collect();
+    let fault = |(code, words)| Finding { place: place.cloned(), ..Finding::note(code, words) };
+    let mut faults: Vec<Finding> = found.into_iter().map(fault).collect();
     for info in sealed().filter(|info| info.index_start == 0) {
         let first = info.min_index.max(info.base_index);
         let Some(entries) = indexes(first, info.max_index) else { continue };
@@ -77,7 +77,7 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
 /// list is about an entry.
 pub(crate) fn is_unindexed_segment(finding: &Finding) -> bool {
     let is_in_list = finding.file().is_some_and(|file| file.ends_with(META_FILE));
-    finding.code == Rule::REFUSED_DATA && is_in_list && finding.index.is_some()
+    finding.code == Code::REFUSED_DATA && is_in_list && finding.index.is_some()
 }
 
 /// Reports files that are not in the segment list but look as if they belong to the log. The
@@ -87,7 +87,7 @@ pub(super) fn stray_files(
     dir: &Path,
     segments: &[Segment],
     newer: &[SegmentName],
-) -> Result<Vec<Fault>, StoreError> {
+) -> Result<Vec<Finding>, StoreError> {
     let missing = segments.iter().filter(|one| one.file.is_none()).map(|one| one.name.file_name());
     let missing: Vec<String> = missing.collect();
     let mut faults = Vec::new();
@@ -116,9 +116,8 @@ pub(super) fn stray_files(
         let file = Arc::from(path.as_path());
         let place = Place { file, offset_bytes: 0, len_bytes: size_bytes };
         let severity = if code == Code::REFUSED_DATA { Severity::Error } else { code.severity() };
-        faults.push(
-            fault_with_message(code, format!("{name}: {words}")).at(place).as_severity(severity),
-        );
+        faults
+            .push(Finding::note(code, format!("{name}: {words}")).at(place).as_severity(severity));
     }
     Ok(faults)
 }

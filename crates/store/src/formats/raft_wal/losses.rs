@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::api::StoreFile;
 use crate::formats::raft_wal::format::{HEADER_BYTES, SegmentName};
-use raftlog_model::{FaultKind, Finding, LogIndex, Rule};
+use raftlog_model::{Code, FaultKind, Finding, LogIndex};
 
 /// Why the last segment has none of the entries that the list gives it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -20,7 +20,7 @@ impl LostTail {
     /// For a `finding` about a log without entries.
     pub fn of(finding: &Finding) -> Option<LostTail> {
         let place = finding.place.as_ref().filter(|it| name_of(&it.file).is_some())?;
-        let is_about_tail = finding.code == Rule::MISSING_FILES
+        let is_about_tail = finding.code == Code::MISSING_FILES
             && finding.is_error()
             && finding.index.is_some()
             && !matches!(finding.facts, FaultKind::Missing { .. } | FaultKind::Field { .. });

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::{StoreError, fault_with_message, io_error};
+use crate::api::{StoreError, io_error};
 use crate::containers::bolt::{
     Bucket, Element, Metas, Pages, Root, Visit, Walk, buckets, read_metas,
 };
@@ -18,7 +18,7 @@ use crate::formats::boltdb::read_stable;
 use crate::formats::raft_wal::ORDER;
 use crate::formats::raft_wal::format::{CODEC, SegmentName};
 use crate::formats::raft_wal::unlisted::{codec_of, segment_names};
-use raftlog_model::{Code, Fault, FaultKind, LogIndex, Order, Place, StableMap};
+use raftlog_model::{Code, FaultKind, Finding, LogIndex, Place, StableMap};
 use raftlog_vfs::{Fs, OpenMode};
 
 /// The bucket that contains the segment list.
@@ -99,21 +99,21 @@ pub struct MetaDb {
     pub segment_list: SegmentList,
     /// Why the list cannot be read (R119). During a repair, this also reports that the list is
     /// older than the segments (R116).
-    pub list_fault: Option<Fault>,
+    pub list_fault: Option<Finding>,
     pub stable: StableMap,
     /// Whether every stable key could be read.
     pub is_stable_complete: bool,
     /// Location of the segment list, if there is one.
     pub list_at: Option<Place>,
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// During a repair: errors in the list that were corrected. `segment_list` contains the
     /// corrected list.
-    pub list_corrections: Vec<Fault>,
+    pub list_corrections: Vec<Finding>,
 }
 
 impl MetaDb {
     /// A file that cannot be read at all because of `fault`.
-    pub fn unreadable(path: &Path, fault: Fault) -> MetaDb {
+    pub fn unreadable(path: &Path, fault: Finding) -> MetaDb {
         MetaDb {
             path: Arc::from(path),
             pages: None,
@@ -207,7 +207,7 @@ impl MetaDb {
                 wrong.push(format!("{} is called {}", name.file_name(), in_list.file_name()));
             }
         }
-        infos.order_by_key(|info| info.base_index);
+        infos.sort_by_key(|info| info.base_index);
         let bases: Vec<u64> = infos.iter().map(|info| info.base_index).collect();
         for (at, info) in infos.iter_mut().enumerate() {
             let name = info.name().file_name();
@@ -250,7 +250,7 @@ impl MetaDb {
         let place = self.list_at.clone().unwrap_or_else(|| self.place());
         self.list_corrections.extend(wrong.into_iter().map(|wrong| {
             let found = format!("the segment list is damaged: it records that {wrong}");
-            fault_with_message(Code::MISSING_FILES, found).at(place.clone())
+            Finding::note(Code::MISSING_FILES, found).at(place.clone())
         }));
         self.segment_list.segments = Some(infos);
         Ok(())
@@ -278,7 +278,7 @@ fn read_list(pages: &Pages, root: &Root) -> Result<Option<(SegmentList, Place)>,
                     expected: "JSON as raft-wal writes it".to_owned(),
                     found: format!("not valid: {error}"),
                 };
-                Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place).into())
+                Err(Finding::new(Code::DAMAGED_DATABASE, kind).at(place).into())
             }
         };
     }

@@ -33,19 +33,19 @@ use raftlog_model::ByteOrder;
 
 pub(crate) use driver::RaftWalDriver;
 pub(crate) use format::SegmentName;
-pub use read::RaftWalStore;
-pub use salvage::RaftWalSalvage;
-pub use write::RaftWalSink;
+pub(crate) use read::RaftWalStore;
+pub(crate) use salvage::RaftWalSalvage;
+pub(crate) use write::RaftWalSink;
 
 /// The file that holds the segment list.
-pub const META_FILE: &str = "wal-meta.db";
+pub(crate) const META_FILE: &str = "wal-meta.db";
 
 /// Byte order of the integers that are stored as the values of stable keys, such as the current
 /// term.
 const ORDER: ByteOrder = ByteOrder::Little;
 
 /// What a raft-wal directory can hold.
-pub static PROFILE: Profile = Profile {
+pub(crate) static PROFILE: Profile = Profile {
     format: Format::RaftWal,
     schema: "raft-wal",
     holds: Holds {

@@ -7,13 +7,12 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::Examined;
+use crate::api::Checked;
 use crate::api::follow::Follow;
 use crate::api::not_understood::checked_entry_error;
 use crate::api::{
-    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LogSource, Profile,
-    Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError, StoreFile,
-    fault_with_message, reject_named_group,
+    Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LogSource, Profile, Record,
+    RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError, StoreFile, reject_named_group,
 };
 use crate::codec::hard_state;
 use crate::containers::bolt::survey as survey_pages;
@@ -31,21 +30,19 @@ use crate::formats::raft_wal::{META_FILE, PROFILE, scan};
 use crate::io::files::{OpenFiles, metadata};
 use raftlog_model::Finding;
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Order, Place,
+    Code, FaultKind, GroupId, IndexRange, KnownFindings, LogIndex, LogState, Place,
 };
 use raftlog_vfs::{FileKind, Fs, Held, Metadata};
 
 /// A raft-wal directory, opened read-only. Unless it was opened with
 /// [`RaftWalStore::open_live`], no other process writes to it at the same time.
-pub struct RaftWalStore {
+pub(crate) struct RaftWalStore {
     fs: Arc<dyn Fs>,
     pub(super) meta: MetaDb,
     pub(super) segments: Vec<Segment>,
     /// Faults found in the segment list and in the tail.
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     files: Vec<StoreFile>,
-    /// The one finding of this reader that has a remedy of its own. `faults` has its view.
-    unlisted: Option<Finding>,
     /// Device and inode of `wal-meta.db`; `None` if the file was replaced while it was read.
     pub(super) identity: Option<(u64, u64)>,
     /// Keeps the server from writing while the log is read.
@@ -62,26 +59,17 @@ impl RaftWalStore {
     /// - `Unsupported` for entries in an application's own codec.
     /// - `Io` if a file cannot be read.
     ///
-    /// Damaged segments are not an error: [`Store::opening_faults`] and [`Store::check`] report
+    /// Damaged segments are not an error: [`Store::opening_findings`] and [`Store::check`] report
     /// them.
-    pub fn open(
+    pub(crate) fn open(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         lock: Option<Box<dyn Held>>,
     ) -> Result<RaftWalStore, StoreError> {
-        RaftWalStore::open_unless_list_is_lost(fs, dir, lock)?
-            .map_err(|lost| Fault::from(&*lost).into())
-    }
-
-    pub(super) fn open_unless_list_is_lost(
-        fs: &Arc<dyn Fs>,
-        dir: &Path,
-        lock: Option<Box<dyn Held>>,
-    ) -> Result<Result<RaftWalStore, Box<Finding>>, StoreError> {
         let (meta, identity) = read_meta_with_identity(fs.as_ref(), dir)?;
         match lost_list_fault(fs.as_ref(), dir, &meta)? {
-            Some(finding) => Ok(Err(Box::new(finding))),
-            None => RaftWalStore::open_listed(fs, dir, lock, (meta, identity)).map(Ok),
+            Some(finding) => Err(finding.into()),
+            None => RaftWalStore::open_listed(fs, dir, lock, (meta, identity)),
         }
     }
 
@@ -99,24 +87,20 @@ impl RaftWalStore {
             Err(StoreError::Fault(fault)) => unreadable(*fault),
             // `wal-meta.db` lacks raft-wal's buckets.
             Err(StoreError::NotFound { reason, .. }) => {
-                unreadable(fault_with_message(Code::DAMAGED_DATABASE, reason))
+                unreadable(Finding::note(Code::DAMAGED_DATABASE, reason))
             }
             found => found?,
         };
-        meta.list_fault = lost_list_fault(fs.as_ref(), dir, &meta)?.as_ref().map(Fault::from);
+        meta.list_fault = lost_list_fault(fs.as_ref(), dir, &meta)?.map(Finding::without_remedy);
         if meta.list_fault.is_some() {
             meta.segment_list = list_by_names(fs.as_ref(), dir)?;
         } else {
             meta.correct_list(fs.as_ref(), dir, snapshot)?;
             let newer = newer_segments(fs, dir, &meta)?;
             meta.segment_list = list_with_newer(fs.as_ref(), dir, &meta.segment_list, &newer.names);
-            meta.list_fault = newer.fault.as_ref().map(Fault::from);
+            meta.list_fault = newer.fault.map(Finding::without_remedy);
         }
         RaftWalStore::open_listed(fs, dir, None, (meta, identity))
-    }
-
-    fn finding_of(&self, fault: Fault) -> Finding {
-        self.unlisted.clone().filter(|it| it.is_shown_by(&fault)).unwrap_or_else(|| fault.into())
     }
 
     /// Opens the segments that `meta` lists. `identity` is the device and inode of `wal-meta.db`.
@@ -132,7 +116,7 @@ impl RaftWalStore {
             return Err(StoreError::Unsupported {
                 path: dir.to_owned(),
                 what: format!("the entries of segment {} use codec {}", info.id, info.codec),
-                way_out: "raftlog supports only codec 1; read the log with the application that \
+                next_step: "raftlog supports only codec 1; read the log with the application that \
                     wrote it"
                     .to_owned(),
             });
@@ -141,7 +125,7 @@ impl RaftWalStore {
             Some(fault) => faults.push(fault.clone()),
             None => faults.extend(list_faults(&meta.segment_list, meta.list_at.as_ref())),
         }
-        infos.order_by_key(|info| info.base_index);
+        infos.sort_by_key(|info| info.base_index);
         let list = dir.join(META_FILE);
         let mut files = Vec::new();
         if let Some(found) = metadata(fs.as_ref(), &list)? {
@@ -160,13 +144,12 @@ impl RaftWalStore {
             segments.push(segment);
         }
         let newer = newer_segments(fs, dir, &meta)?;
-        faults.extend(newer.fault.as_ref().map(Fault::from));
-        let unlisted = newer.fault.map(|finding| finding.in_group(&GroupId::Unnamed));
+        faults.extend(newer.fault);
         faults.extend(stray_files(fs.as_ref(), dir, &segments, &newer.names)?);
         faults.extend(tail_faults(&segments, &meta)?);
         let faults = faults.into_iter().map(|fault| fault.in_group(&GroupId::Unnamed)).collect();
         let (fs, _lock) = (Arc::clone(fs), lock);
-        Ok(RaftWalStore { fs, meta, segments, faults, unlisted, files, identity, _lock })
+        Ok(RaftWalStore { fs, meta, segments, faults, files, identity, _lock })
     }
 
     /// Like [`RaftWalStore::open`], for a log that another process is still writing. Retries if the
@@ -174,7 +157,7 @@ impl RaftWalStore {
     ///
     /// # Errors
     /// The same as [`RaftWalStore::open`].
-    pub fn open_live(fs: &Arc<dyn Fs>, dir: &Path) -> Result<RaftWalStore, StoreError> {
+    pub(crate) fn open_live(fs: &Arc<dyn Fs>, dir: &Path) -> Result<RaftWalStore, StoreError> {
         let path = dir.join(META_FILE);
         if is_missing(fs.as_ref(), &path) {
             return RaftWalStore::open(fs, dir, None);
@@ -212,7 +195,7 @@ impl RaftWalStore {
     }
 
     /// Describes the segments in one line.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let sealed = self.segments.iter().filter(|segment| !segment.is_tail()).count();
         let tail = match self.tail() {
             Some(tail) => format!("new entries go to {}", tail.name.file_name()),
@@ -257,7 +240,7 @@ fn read_meta_with_identity(
     if is_missing(fs, &path) {
         let name = path.display().to_string();
         let kind = FaultKind::Missing { what: "list of segments", name };
-        return Ok((MetaDb::unreadable(&path, Fault::new(Code::MISSING_FILES, kind)), None));
+        return Ok((MetaDb::unreadable(&path, Finding::new(Code::MISSING_FILES, kind)), None));
     }
     let identity = || fs.metadata(&path).ok().map(|found| found.identity);
     let before = identity();
@@ -307,7 +290,7 @@ pub(super) fn open_segment(
 }
 
 /// Reads the tail and returns its faults.
-fn tail_faults(segments: &[Segment], meta: &MetaDb) -> Result<Vec<Fault>, StoreError> {
+fn tail_faults(segments: &[Segment], meta: &MetaDb) -> Result<Vec<Finding>, StoreError> {
     let Some((tail, before)) = segments.split_last().filter(|(last, _)| last.is_tail()) else {
         return Ok(Vec::new());
     };
@@ -380,22 +363,8 @@ impl Store for RaftWalStore {
         &self.files
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
-    }
-
     fn opening_findings(&self) -> Vec<Finding> {
-        self.faults.iter().cloned().map(|fault| self.finding_of(fault)).collect()
-    }
-
-    fn examine(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
-        let Checked { faults, checked_bytes, torn_bytes, counts } = self.check(level, progress)?;
-        let findings = faults.into_iter().map(|fault| self.finding_of(fault)).collect();
-        Ok(Examined { state: None, findings, checked_bytes, torn_bytes, counts })
+        self.faults.clone()
     }
 
     /// Both levels read every segment completely, because no shorter check finds all damage.
@@ -404,7 +373,7 @@ impl Store for RaftWalStore {
         _level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
+        let mut checked = Checked { findings: self.faults.clone(), ..Checked::default() };
         let Some(surveys) = self.surveys(progress)? else {
             return Ok(checked);
         };
@@ -417,11 +386,11 @@ impl Store for RaftWalStore {
                 }
                 None => None,
             };
-        let known = KnownFaults::of(&self.faults);
+        let known = KnownFindings::of(&self.faults);
         let segment_faults = surveys.iter().flat_map(|survey| &survey.faults).cloned();
         let page_faults = pages.iter().flat_map(|pages| &pages.faults).cloned();
         let new = segment_faults.chain(page_faults).filter(|fault| !known.has(fault));
-        checked.faults.extend(new.map(|fault| fault.in_group(&GroupId::Unnamed)));
+        checked.findings.extend(new.map(|fault| fault.in_group(&GroupId::Unnamed)));
         let sum = |of: fn(&Survey) -> u64| {
             surveys.iter().map(|survey| of(survey)).fold(0, u64::saturating_add)
         };

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use crate::api::{
     Entries, Format, HeadPiece, Level, LogSource, OpeningStep, OpeningWatch, Store, StoreError,
-    StoreFile, unwatched,
+    StoreFile,
 };
 use crate::formats::raft_wal::META_FILE;
 use crate::formats::raft_wal::read::RaftWalStore;
@@ -25,13 +25,11 @@ use crate::formats::raft_wal::salvage::correct::{
 use crate::salvage::{
     CorrectedView, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept, usable_run,
 };
-use raftlog_model::{
-    Code, Fault, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Order, Place, Rule,
-};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, KnownFindings, LogIndex, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 
 /// A damaged raft-wal directory, opened for repair.
-pub struct RaftWalSalvage {
+pub(crate) struct RaftWalSalvage {
     store: RaftWalStore,
     state: LogState,
     salvaged: Salvaged,
@@ -40,42 +38,16 @@ pub struct RaftWalSalvage {
     /// Locations of the corrupt bytes that were corrected. The source itself does not change.
     mended: Vec<Place>,
     /// The warning that the search for corrupt bytes reached its limit.
-    search_limit_warning: Option<Fault>,
+    search_limit_warning: Option<Finding>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
 }
 
 impl RaftWalSalvage {
     /// Opens the directory `dir` and reads all of it. The caller must have locked `wal-meta.db`, if
-    /// the file system supports it.
-    ///
-    /// # Errors
-    /// `Io` if a file cannot be read.
-    pub fn open(
-        fs: &Arc<dyn Fs>,
-        dir: &Path,
-        lock: Option<Box<dyn Held>>,
-    ) -> Result<RaftWalSalvage, StoreError> {
-        RaftWalSalvage::open_after_snapshot(fs, dir, None, lock)
-    }
-
-    /// Like [`RaftWalSalvage::open`], for a log that continues from a snapshot. `snapshot` is the
-    /// last index of the node's newest snapshot: 0 if there is no snapshot, `None` if the snapshot
-    /// directory is unknown.
-    ///
-    /// # Errors
-    /// The same as [`RaftWalSalvage::open`].
-    pub fn open_after_snapshot(
-        fs: &Arc<dyn Fs>,
-        dir: &Path,
-        snapshot: Option<LogIndex>,
-        lock: Option<Box<dyn Held>>,
-    ) -> Result<RaftWalSalvage, StoreError> {
-        RaftWalSalvage::open_watched(fs, dir, snapshot, lock, &mut unwatched)
-    }
-
-    /// Like [`RaftWalSalvage::open_after_snapshot`], but reports the progress of the search for
-    /// corrupt bytes to `watch`, which can cancel it.
+    /// the file system supports it. `snapshot` is the last index of the node's newest snapshot: 0 if
+    /// there is no snapshot, `None` if the snapshot directory is unknown. `watch` gets the progress of
+    /// the search for corrupt bytes, and can cancel it.
     pub(super) fn open_watched(
         fs: &Arc<dyn Fs>,
         dir: &Path,
@@ -116,7 +88,7 @@ impl RaftWalSalvage {
             salvage = RaftWalSalvage::read(mended.fs(), dir, snapshot)?;
         }
         let (mut mended, search_limit_warning) = (mended.places().to_vec(), budget.into_warning());
-        mended.order();
+        mended.sort();
         Ok(RaftWalSalvage { mended, search_limit_warning, _lock: lock, ..salvage })
     }
 
@@ -129,13 +101,13 @@ impl RaftWalSalvage {
         let store = RaftWalStore::open_damaged(fs, dir, snapshot)?;
         let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(()))?;
         let state = store.state(&GroupId::Unnamed)?;
-        let known = KnownFaults::of(&checked.faults);
+        let known = KnownFindings::of(&checked.findings);
         let mut salvaged = Salvaged::default();
         // The term and vote are in the same file as the segment list, so they are stale if the list
         // is older than a segment (R116), or if an older BoltDB commit was read (R123).
         let is_list_older =
             store.meta.list_fault.as_ref().is_some_and(|fault| fault.code == Code::MISSING_FILES);
-        let is_commit_older = checked.faults.iter().any(|fault| fault.code == Code::OLDER_COMMIT);
+        let is_commit_older = checked.findings.iter().any(|fault| fault.code == Code::OLDER_COMMIT);
         if !store.meta.is_stable_complete {
             salvaged.state = StateOrigin::Lost;
         } else if is_list_older || is_commit_older {
@@ -143,8 +115,8 @@ impl RaftWalSalvage {
         }
         // With a damaged or old list, it is unknown whether the last segment is missing.
         let may_have_more =
-            store.meta.list_fault.is_some() || may_lose_end(&store, &checked.faults);
-        let lost = checked.faults.into_iter().filter(|fault| Rule::from(fault.code).drops_data());
+            store.meta.list_fault.is_some() || may_lose_end(&store, &checked.findings);
+        let lost = checked.findings.into_iter().filter(|fault| fault.code.drops_data());
         lost.for_each(|fault| salvaged.add_dropped(fault));
         let (runs, faults) = sound_runs(&store)?;
         let new_faults = faults.into_iter().filter(|fault| !known.has(fault));
@@ -170,24 +142,24 @@ impl RaftWalSalvage {
 }
 
 /// Whether entries after the last one may be lost, because the last file or its end is missing.
-fn may_lose_end(store: &RaftWalStore, faults: &[Fault]) -> bool {
+fn may_lose_end(store: &RaftWalStore, faults: &[Finding]) -> bool {
     let Some(tail) = store.tail() else {
         return false;
     };
     let end = tail.survey.get().map_or(0, |survey| survey.end);
-    let is_after_end = |fault: &Fault| {
+    let is_after_end = |fault: &Finding| {
         let place = fault.place.as_ref().filter(|place| place.file == tail.path);
         fault.code == Code::MISSING_FILES && place.is_some_and(|place| place.offset_bytes >= end)
     };
     // Only a write that was more than begun comes with what was expected of it.
     let may_be_acknowledged =
-        |fault: &Fault| fault.code == Code::TORN_WRITE && fault.kind.expected().is_some();
+        |fault: &Finding| fault.code == Code::TORN_WRITE && fault.facts.expected().is_some();
     tail.file.is_none() || faults.iter().any(|it| is_after_end(it) || may_be_acknowledged(it))
 }
 
 /// The runs of consecutive entries in ascending order, and the faults between them.
-fn sound_runs(store: &RaftWalStore) -> Result<(Vec<IndexRange>, Vec<Fault>), StoreError> {
-    let (mut runs, mut faults): (Vec<IndexRange>, Vec<Fault>) = Default::default();
+fn sound_runs(store: &RaftWalStore) -> Result<(Vec<IndexRange>, Vec<Finding>), StoreError> {
+    let (mut runs, mut faults): (Vec<IndexRange>, Vec<Finding>) = Default::default();
     for piece in store.head_runs(&GroupId::Unnamed, IndexRange::ALL)? {
         let range = match piece {
             Ok(HeadPiece::Run(run)) => run.range,
@@ -226,11 +198,11 @@ impl Salvage for RaftWalSalvage {
         &self.mended
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &self.store.meta.list_corrections
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         self.search_limit_warning.as_slice()
     }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use data_encoding::HEXLOWER;
 
-use crate::api::{StoreError, fault_with_message, indexes};
+use crate::api::{StoreError, indexes};
 use crate::formats::raft_wal::PROFILE;
 use crate::formats::raft_wal::format::{
     CODEC, FRAME_HEAD_BYTES, FrameHeader, HEADER_BYTES, Header, MAGIC_AND_VERSION, OFFSET_BYTES,
@@ -16,7 +16,7 @@ use crate::formats::raft_wal::frames::Frames;
 use crate::formats::raft_wal::meta::SegmentInfo;
 use crate::formats::raft_wal::survey::Survey;
 use crate::io::window::{Source, Window};
-use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place, Severity, Term};
+use raftlog_model::{Code, FaultKind, Finding, IndexRange, LogIndex, Place, Severity, Term};
 
 /// The list records when a segment was created and sealed. A file modification within one minute
 /// of either event is attributed to that event.
@@ -60,9 +60,9 @@ pub enum HeaderState {
     Unwritten,
     /// The header is damaged. The batches after it can still be read, as they have their own
     /// checksums.
-    Damaged(Box<Fault>),
+    Damaged(Box<Finding>),
     /// The header names a different segment than the file name does.
-    OtherSegment(Box<Fault>),
+    OtherSegment(Box<Finding>),
 }
 
 impl Segment {
@@ -113,18 +113,18 @@ impl Segment {
     }
 
     /// The fault for a segment without a file (R116).
-    pub fn missing_file_fault(&self) -> Fault {
+    pub fn missing_file_fault(&self) -> Finding {
         let (name, first) = (self.name.file_name(), self.first_live());
         let fault = match (self.max, self.may_never_have_been_created) {
             (Some(_), _) => {
-                Fault::new(Code::MISSING_FILES, FaultKind::Missing { what: "segment", name })
+                Finding::new(Code::MISSING_FILES, FaultKind::Missing { what: "segment", name })
             }
             (None, true) => {
                 let found = format!(
                     "the last segment {name} is missing, because of a crash before it was \
                      created; no entry is lost"
                 );
-                fault_with_message(Code::MISSING_FILES, found).as_severity(Severity::Warning)
+                Finding::note(Code::MISSING_FILES, found).as_severity(Severity::Warning)
             }
             (None, false) => {
                 let found = format!(
@@ -132,7 +132,7 @@ impl Segment {
                      from {first} on, unless the server crashed just before it created the file. \
                      raft-wal would create an empty segment and report nothing"
                 );
-                fault_with_message(Code::MISSING_FILES, found)
+                Finding::note(Code::MISSING_FILES, found)
             }
         };
         fault.at(self.place(0, 0)).at_index(LogIndex(first))
@@ -173,7 +173,7 @@ impl Segment {
         survey: &Survey,
         previous: Option<&Segment>,
         vote_term: Option<Term>,
-    ) -> Result<Option<Fault>, StoreError> {
+    ) -> Result<Option<Finding>, StoreError> {
         let (base, first, last) = (self.name.base, self.first_live(), survey.last(self.name.base));
         let Some(file) = &self.file else { return Ok(None) };
         let is_empty = last.is_none() && !survey.has_only_header;
@@ -208,7 +208,7 @@ impl Segment {
             );
             (found, Severity::Warning)
         };
-        let fault = fault_with_message(Code::MISSING_FILES, found)
+        let fault = Finding::note(Code::MISSING_FILES, found)
             .at(file.rest(survey.end))
             .at_index(LogIndex(first));
         Ok(Some(fault.as_severity(severity)))
@@ -233,7 +233,7 @@ impl Segment {
                     return Err(StoreError::Unsupported {
                         path: self.path.to_path_buf(),
                         what: format!("a raft-wal segment in format version {version}"),
-                        way_out: "raftlog supports only version 0; read the log with the server \
+                        next_step: "raftlog supports only version 0; read the log with the server \
                             that wrote it"
                             .to_owned(),
                     });
@@ -253,7 +253,7 @@ impl Segment {
             Some(_) => return Ok(HeaderState::Valid),
         };
         let kind = FaultKind::Field { what: "header of a segment", expected, found };
-        let fault = Box::new(Fault::new(code, kind).at(self.place(0, HEADER_BYTES)));
+        let fault = Box::new(Finding::new(code, kind).at(self.place(0, HEADER_BYTES)));
         Ok(match code {
             Code::MISSING_FILES => HeaderState::OtherSegment(fault),
             _ => HeaderState::Damaged(fault),

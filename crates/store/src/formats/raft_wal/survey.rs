@@ -3,9 +3,7 @@
 
 use std::ops::{ControlFlow, Range};
 
-use crate::api::{
-    HeadPiece, LocatedHead, StoreError, fault_with_expected, fault_with_message, indexes,
-};
+use crate::api::{HeadPiece, LocatedHead, StoreError, indexes};
 use crate::codec::{kind_of, usual_wal_head, wal_head};
 use crate::formats::raft_wal::format::{
     FRAME_HEAD_BYTES, HEADER_BYTES, OFFSET_BYTES, PAYLOAD_BYTES_MAX,
@@ -17,7 +15,7 @@ use crate::formats::raft_wal::segment::{HeaderState, Segment};
 use crate::formats::raft_wal::tail;
 use crate::io::window::{Source, Window};
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::{Code, EntryHead, Fault, FaultKind, HeadRun, IndexRange, LogIndex};
+use raftlog_model::{Code, EntryHead, FaultKind, Finding, HeadRun, IndexRange, LogIndex};
 
 /// A batch gets a mark in the sparse index if it is at least this many entries after the previous
 /// mark.
@@ -35,11 +33,11 @@ const GAPS_MAX: usize = 1 << 10;
 const SEARCH_READS_MAX: u64 = 4;
 
 /// The metadata of one entry or of a run of entries, or the fault that makes them unreadable.
-pub type Piece = Result<HeadPiece, Box<Fault>>;
+pub type Piece = Result<HeadPiece, Box<Finding>>;
 
 /// Damage that hides where the next batch begins, although later batches can be read.
 pub struct Gap {
-    pub fault: Fault,
+    pub fault: Finding,
     /// The end of the last batch before the damage, where another batch should begin.
     pub before: Position,
     /// Where the next readable batch begins.
@@ -64,7 +62,7 @@ pub struct Survey {
     /// pieces.
     pub pieces: Option<Vec<Piece>>,
     pub gaps: Vec<Gap>,
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// In the tail (the last segment), the bytes written after the last valid batch. raft-wal
     /// discards them.
     pub torn: Range<u64>,
@@ -148,9 +146,7 @@ pub fn survey(
         }
         if more_faults > 0 {
             let words = format!("{more_faults} more damaged batches in this segment");
-            found
-                .faults
-                .push(fault_with_message(Code::DAMAGE, words).at(segment.place(0, found.end)));
+            found.faults.push(Finding::note(Code::DAMAGE, words).at(segment.place(0, found.end)));
         }
         return Ok(Some(found));
     }
@@ -258,7 +254,7 @@ impl Surveyor<'_> {
         }
     }
 
-    fn add_fault(&mut self, fault: Fault) {
+    fn add_fault(&mut self, fault: Finding) {
         match self.found.faults.len() < FAULTS_MAX {
             true => self.found.faults.push(fault),
             false => self.more_faults += 1,
@@ -290,7 +286,7 @@ impl Surveyor<'_> {
     /// Adds a fault for data that raft-wal refuses or misreads (R121).
     fn add_misread(&mut self, found: String, offset_bytes: u64, len_bytes: u64) {
         self.add_fault(
-            fault_with_message(Code::REFUSED_DATA, found)
+            Finding::note(Code::REFUSED_DATA, found)
                 .at(self.segment.place(offset_bytes, len_bytes)),
         );
     }
@@ -366,7 +362,7 @@ impl Surveyor<'_> {
         let expected = lost.map_or("undamaged data".to_owned(), IndexRange::words);
         let from = before.offset.max(HEADER_BYTES);
         let place = segment.place(from, start.saturating_sub(from));
-        let mut fault = fault_with_expected(Code::DAMAGE, message, expected, None).at(place);
+        let mut fault = Finding::expecting(Code::DAMAGE, message, expected, None).at(place);
         if let Some(lost) = lost {
             fault = fault.at_index(lost.first());
             push(&mut self.found.pieces, Err(Box::new(fault.clone())));
@@ -382,7 +378,7 @@ impl Surveyor<'_> {
     }
 
     /// The fault for a sealed segment that ends before its last index (R115).
-    fn missing_end(&self, last: Option<u64>, max: u64, end: Option<End>) -> Fault {
+    fn missing_end(&self, last: Option<u64>, max: u64, end: Option<End>) -> Finding {
         let reason = match end.map(|end| end.stop) {
             Some(Stop::UnknownType(kind)) => format!("no frame begins here (unknown type {kind})"),
             Some(Stop::PastEnd(bytes)) => {
@@ -395,7 +391,7 @@ impl Surveyor<'_> {
         let expected = format!("entries up to {max}");
         let found = last.map_or("no entry".to_owned(), |last| format!("entries up to {last}"));
         let at = end.map_or(self.found.end, |end| end.at);
-        fault_with_expected(Code::DAMAGE, message, expected, Some(found)).at(self.file.rest(at))
+        Finding::expecting(Code::DAMAGE, message, expected, Some(found)).at(self.file.rest(at))
     }
 
     /// Checks the end of the tail, keeping what raft-wal would keep at startup. If the tail is
@@ -453,7 +449,7 @@ impl Surveyor<'_> {
 }
 
 /// The fault for a damaged batch. It names the batch's first live entry.
-pub fn batch_fault(segment: &Segment, file: &Source, batch: &Batch) -> Fault {
+pub fn batch_fault(segment: &Segment, file: &Source, batch: &Batch) -> Finding {
     let first = segment.index_of(batch.first_ordinal).max(segment.min);
     let fault = batch.fault(file);
     if batch.entries > 0 { fault.at_index(LogIndex(first)) } else { fault }
@@ -468,7 +464,7 @@ fn decode_piece(
     index: LogIndex,
 ) -> Result<Piece, StoreError> {
     let damaged = |kind| {
-        let fault = Fault::new(Code::UNDECODABLE, kind).at(frame.place(file));
+        let fault = Finding::new(Code::UNDECODABLE, kind).at(frame.place(file));
         Ok(Err(Box::new(fault.at_index(index))))
     };
     let encoded_bytes = u64::from(frame.payload_bytes);
@@ -508,13 +504,13 @@ fn decode_piece(
 }
 
 /// The fault for an entry whose stored index does not match its position in the file (R120).
-pub fn wrong_index(index: LogIndex, inside: LogIndex, file: &Source, frame: EntryFrame) -> Fault {
+pub fn wrong_index(index: LogIndex, inside: LogIndex, file: &Source, frame: EntryFrame) -> Finding {
     let kind = FaultKind::Field {
         what: "index inside the entry",
         expected: format!("{index}, because of its position"),
         found: inside.to_string(),
     };
-    Fault::new(Code::WRONG_INDEX, kind).at(frame.place(file)).at_index(index)
+    Finding::new(Code::WRONG_INDEX, kind).at(frame.place(file)).at_index(index)
 }
 
 /// The fault for an entry that is too large for raft-wal to read.

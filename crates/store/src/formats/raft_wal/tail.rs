@@ -10,13 +10,13 @@
 //! If there is an intact batch after the kept ones, the cause is damage rather than a torn write,
 //! and raftlog resumes reading at that batch.
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message, indexes};
+use crate::api::{StoreError, indexes};
 use crate::codec::read_wal_leading_fields;
 use crate::formats::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader};
 use crate::formats::raft_wal::frames::{Batch, End, Frames, Position, Stop};
 use crate::formats::raft_wal::segment::Segment;
 use raftlog_model::bytes::last_nonzero;
-use raftlog_model::{Code, Fault, IndexRange, LogIndex};
+use raftlog_model::{Code, Finding, IndexRange, LogIndex};
 
 /// How many bytes are searched for entries at once.
 const SEARCH_BYTES: usize = 64 << 10;
@@ -127,7 +127,7 @@ pub fn torn_end_fault(
     (cut_batch, end): (Option<Batch>, End),
     (from, next): (u64, u64),
     torn_bytes: u64,
-) -> Fault {
+) -> Finding {
     let fault = if cut_batch.is_none() && is_incomplete_copy(segment, &end) {
         incomplete_copy_fault(segment, next)
     } else {
@@ -154,7 +154,7 @@ pub fn torn_end_fault(
             // A write that is under way has no commit yet, so this one may have been acknowledged.
             Some(_) => {
                 let expected = "the checksum in the batch's commit".to_owned();
-                Fault::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
+                Finding::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
             }
             // The bytes after a lost sector may hold more entries, and their commit.
             None if goes_on => {
@@ -162,9 +162,9 @@ pub fn torn_end_fault(
                 let found = format!(
                     "{found}.\nMore was written after it, so later entries may be lost too"
                 );
-                Fault::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
+                Finding::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
             }
-            None => fault_with_message(Code::TORN_WRITE, found),
+            None => Finding::note(Code::TORN_WRITE, found),
         }
     };
     fault.at(segment.place(from, torn_bytes)).at_index(LogIndex(next))
@@ -182,7 +182,7 @@ fn is_incomplete_copy(segment: &Segment, end: &End) -> bool {
     reaches_end && size_bytes < segment.recorded_bytes
 }
 
-fn incomplete_copy_fault(segment: &Segment, next: u64) -> Fault {
+fn incomplete_copy_fault(segment: &Segment, next: u64) -> Finding {
     let size_bytes = segment.file.as_ref().map_or(0, |file| file.size_bytes);
     let recorded = segment.recorded_bytes;
     let message = format!(
@@ -193,5 +193,5 @@ fn incomplete_copy_fault(segment: &Segment, next: u64) -> Fault {
          file, a crash may have torn the last write.)"
     );
     let found = format!("{size_bytes} bytes");
-    fault_with_expected(Code::MISSING_FILES, message, format!("{recorded} bytes"), Some(found))
+    Finding::expecting(Code::MISSING_FILES, message, format!("{recorded} bytes"), Some(found))
 }

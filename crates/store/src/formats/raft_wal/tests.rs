@@ -23,7 +23,7 @@ use crate::salvage::Salvage;
 use crate::target::{LogSink, Target};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{
-    AppendInstant, AppendTime, Candidate, Code, Entry, EntryExtra, EntryKind, Fault, GroupId,
+    AppendInstant, AppendTime, Candidate, Code, Entry, EntryExtra, EntryKind, Finding, GroupId,
     HardState, IndexRange, LogIndex, LogState, Severity, SharedBytes, StableValue, Term, TimeForm,
     Vote, Zone,
 };
@@ -93,7 +93,7 @@ fn opened(fs: &Arc<dyn Fs>) -> RaftWalStore {
     RaftWalStore::open(fs, Path::new(DIR), None).expect("opened")
 }
 
-fn read(store: &RaftWalStore, range: IndexRange) -> Vec<Result<Entry, Fault>> {
+fn read(store: &RaftWalStore, range: IndexRange) -> Vec<Result<Entry, Finding>> {
     let all = store.entries(&GroupId::Unnamed, range).expect("the group");
     let mut found = Vec::new();
     for located in all {
@@ -125,7 +125,7 @@ fn checked(store: &RaftWalStore) -> crate::api::Checked {
 
 fn faults(store: &RaftWalStore) -> Vec<(Code, Severity)> {
     let mut found: Vec<_> =
-        checked(store).faults.iter().map(|fault| (fault.code, fault.severity)).collect();
+        checked(store).findings.iter().map(|fault| (fault.code, fault.severity)).collect();
     found.sort();
     found
 }
@@ -485,7 +485,7 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
         assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::DAMAGE]), "{byte}");
         assert_eq!(read(&store, range(56, 60)).len(), 5);
         assert_eq!(codes(&store), [Code::DAMAGE], "{byte}");
-        let messages = checked(&store).faults.iter().map(ToString::to_string).collect::<String>();
+        let messages = checked(&store).findings.iter().map(ToString::to_string).collect::<String>();
         assert!(messages.contains("entries 56 to 60 can be read"), "{messages}");
         let is_listed = |one: &Record| one.range == Some(range(60, 60));
         assert!(records(&store).iter().any(is_listed), "{byte}");
@@ -591,7 +591,7 @@ fn missing_swapped_and_leftover_segments_are_reported() {
     let name = sealed.name.file_name();
     put(renamed.as_ref(), &Path::new(DIR).join(format!("{name}.bak")), &sealed.bytes);
     let faults =
-        opened(&renamed).opening_faults().iter().map(ToString::to_string).collect::<String>();
+        opened(&renamed).opening_findings().iter().map(ToString::to_string).collect::<String>();
     assert!(faults.contains(&format!("the missing segment {name}, rename it")), "{faults}");
     let swapped =
         directory(&[(sealed.info(), Some(&tail.bytes)), (tail.info(), Some(&sealed.bytes))]);

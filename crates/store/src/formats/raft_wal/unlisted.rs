@@ -21,7 +21,7 @@ use crate::formats::raft_wal::meta::{MetaDb, SegmentInfo, SegmentList};
 use crate::formats::raft_wal::read::{open_segment, survey_once};
 use crate::io::files::{OpenFiles, metadata};
 use raftlog_model::remedy::{Precaution, Remedy, RepairEffect};
-use raftlog_model::{Fault, FaultKind, Finding, LogIndex, Order, Rule};
+use raftlog_model::{Code, FaultKind, Finding, LogIndex};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// How many bytes after a header are searched for the first frame.
@@ -41,20 +41,20 @@ pub fn lost_list_fault(
         return Ok(None);
     }
     let contents = match segments_with_data(fs, dir, FIRST_ID)?.len() {
-        0 => return Ok(meta.list_fault.clone().map(Finding::from)),
+        0 => return Ok(meta.list_fault.clone()),
         1 => "the directory contains a segment with entries".to_owned(),
         count => format!("the directory contains {count} segments with entries"),
     };
     let why = match &meta.list_fault {
-        Some(Fault { kind: FaultKind::Missing { .. }, .. }) => "is missing".to_owned(),
-        Some(fault) => format!("is damaged ({})", fault.kind),
+        Some(Finding { facts: FaultKind::Missing { .. }, .. }) => "is missing".to_owned(),
+        Some(fault) => format!("is damaged ({})", fault.facts),
         None => "is empty".to_owned(),
     };
     let found = format!("the segment list in {META_FILE} {why}, but {contents}");
     let place = meta.list_fault.as_ref().and_then(|fault| fault.place.clone());
     let place = place.or_else(|| meta.list_at.clone()).unwrap_or_else(|| meta.place());
     let harm = "raft-wal may create an empty log and delete all entries";
-    let finding = Finding::note(Rule::DAMAGED_DATABASE, found)
+    let finding = Finding::note(Code::DAMAGED_DATABASE, found)
         .with_precaution(Precaution::StayStopped { server: "the server", harm });
     Ok(Some(finding.at(place).with_remedy(Remedy::Repair(RepairEffect::RebuildsList(META_FILE)))))
 }
@@ -127,7 +127,7 @@ pub fn newer_segments(
              {segments}"
         );
         let place = meta.list_at.clone().unwrap_or_else(|| meta.place());
-        Finding::note(Rule::MISSING_FILES, found)
+        Finding::note(Code::MISSING_FILES, found)
             .with_precaution(Precaution::StayStopped {
                 server: "the server",
                 harm: "raft-wal deletes such segments",
@@ -191,7 +191,7 @@ fn segments_with_data(fs: &dyn Fs, dir: &Path, from: u64) -> Result<Vec<SegmentN
             names.push(name);
         }
     }
-    names.order_by_key(|name| name.id);
+    names.sort_by_key(|name| name.id);
     Ok(names)
 }
 

@@ -19,7 +19,7 @@ use crate::formats::raft_wal::survey::too_large;
 use crate::formats::raft_wal::{META_FILE, ORDER, PROFILE};
 use crate::target::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::{Code, Entry, Fault, GroupId, IoError, LogIndex, LogState};
+use raftlog_model::{Code, Entry, Finding, GroupId, IoError, LogIndex, LogState};
 use raftlog_vfs::{OpenMode, VfsFile};
 
 /// Approximate number of bytes that are written at once.
@@ -32,7 +32,7 @@ const ENTRIES_MAX: usize = 4 << 20;
 const SEGMENT_BYTES: std::ops::RangeInclusive<u64> = (64 << 10)..=(1 << 31) - 1;
 
 /// A raft-wal directory that is being written.
-pub struct RaftWalSink {
+pub(crate) struct RaftWalSink {
     partial: PartialTarget,
     segment_bytes: u64,
     has_group: bool,
@@ -133,7 +133,10 @@ impl RaftWalSink {
     ///
     /// # Errors
     /// When the directory cannot be created.
-    pub fn create(target: Target, segment_bytes: Option<u64>) -> Result<RaftWalSink, StoreError> {
+    pub(crate) fn create(
+        target: Target,
+        segment_bytes: Option<u64>,
+    ) -> Result<RaftWalSink, StoreError> {
         let partial = PartialTarget::directory(target)?;
         let segment_bytes = segment_bytes.filter(|bytes| SEGMENT_BYTES.contains(bytes));
         Ok(RaftWalSink {
@@ -216,7 +219,7 @@ impl RaftWalSink {
         };
         let invalid = |kind| {
             let fault =
-                Fault::new(Code::UNDECODABLE, kind).at_index(entry.index).at_term(entry.term);
+                Finding::new(Code::UNDECODABLE, kind).at_index(entry.index).at_term(entry.term);
             StoreError::from(fault)
         };
         let frame = &mut open.newest;

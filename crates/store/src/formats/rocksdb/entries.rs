@@ -4,7 +4,7 @@ use crate::api::{Located, LocatedHead, StoreError};
 use crate::codec::{DecodedHead, ValueCodec, entry_faults};
 use crate::containers::rocksdb::{Database, Row, Rows};
 use crate::formats::rocksdb::layouts::{Keys, Layout};
-use raftlog_model::{Code, EntryHead, Fault, FaultKind, GroupId, IndexRange, LogIndex};
+use raftlog_model::{Code, EntryHead, FaultKind, Finding, GroupId, IndexRange, LogIndex};
 
 /// One Raft log in a database.
 #[derive(Clone, Copy)]
@@ -66,7 +66,7 @@ impl<'d> RaftLog<'d> {
 }
 
 /// A decoded entry or entry head (all fields except the payload), with its row and its faults.
-type DecodedRow<T> = (T, Row, Vec<Fault>);
+type DecodedRow<T> = (T, Row, Vec<Finding>);
 
 /// Iterates over a log's entries in an index range.
 pub struct EntryWalk<'d> {
@@ -93,7 +93,7 @@ impl<'d> EntryWalk<'d> {
             Err(error) => return Some(Err(error)),
         };
         let wrong = |kind| {
-            let fault = Fault::new(Code::UNDECODABLE, kind).at(row.place.clone());
+            let fault = Finding::new(Code::UNDECODABLE, kind).at(row.place.clone());
             fault.in_group(&self.group)
         };
         let Some(index) = self.log.layout.keys.index(&row.key) else {
@@ -114,7 +114,7 @@ impl<'d> EntryWalk<'d> {
 
     /// Takes the fault for an unreadable block, and adds to it the group and, if it is known, the
     /// first log index in that block.
-    fn lost_block_fault(&self, fault: Fault) -> Fault {
+    fn lost_block_fault(&self, fault: Finding) -> Finding {
         let fault = fault.in_group(&self.group);
         let index = |key: &[u8]| match self.log.layout.keys {
             // RocksDB shortens the keys in its table indexes, so pad them with zeros.

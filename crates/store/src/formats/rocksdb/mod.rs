@@ -11,5 +11,4 @@ mod read;
 mod scan;
 
 pub(crate) use driver::RocksDbDriver;
-pub(crate) use read::Around;
-pub use read::RocksDbStore;
+pub(crate) use read::RocksDbStore;

@@ -13,7 +13,7 @@ pub(crate) fn write_current(manifest: &Path) -> Remedy {
     Procedure::new("write-current", Loss::Nothing)
         .change("write the name of the only MANIFEST into CURRENT", [write])
         .local()
-        .released_as(Remedy::WriteCurrent(manifest.to_owned()))
+        .into()
 }
 
 pub(super) fn is_text_log(file: &Path) -> bool {
@@ -33,7 +33,7 @@ pub(crate) fn delete_text_logs(dir: &Path, files: impl IntoIterator<Item = PathB
             kept for `revert`",
             discard,
         )
-        .released_as(Remedy::DeleteTextLogs(dir.to_owned()))
+        .into()
 }
 
 /// For a group of SOFAJRaft whose log begins after a snapshot that is gone.

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Entries, Examined, Format, GroupSnapshot, Heads, Level, LogSource, Profile, Record,
-    RecordScan, Space, Store, StoreError, StoreFile, describe_group, fault_with_message,
+    Checked, Entries, Format, GroupSnapshot, Heads, Level, LogSource, Profile, Record, RecordScan,
+    Space, Store, StoreError, StoreFile, describe_group,
 };
 use crate::codec::ValueCodec;
 use crate::containers::rocksdb::{CURRENT, Database, Logged, MANIFEST, Row, Rows, sample};
@@ -26,10 +26,10 @@ use crate::formats::rocksdb::layouts::{
 use crate::formats::rocksdb::procedures::write_current;
 use crate::formats::rocksdb::scan;
 use crate::io::files::bytes_at;
-use raftlog_model::remedy::{Precaution, Remedy};
+use raftlog_model::remedy::Precaution;
 use raftlog_model::{
-    Code, Fault, FaultKind, Finding, GroupId, HardState, IndexRange, LogIndex, LogState, Place,
-    Rule, Server, Severity, SharedBytes, StableValue,
+    Code, FaultKind, Finding, GroupId, HardState, IndexRange, LogIndex, LogState, Place, Server,
+    Severity, SharedBytes, StableValue,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -78,14 +78,12 @@ pub(crate) struct Around<'a> {
 }
 
 /// A database with Raft logs, opened read-only.
-pub struct RocksDbStore {
+pub(crate) struct RocksDbStore {
     database: Database,
     layout: &'static Layout,
     codec: ValueCodec,
     groups: BTreeMap<GroupId, Group>,
     findings: Vec<Finding>,
-    /// The released view of `findings`.
-    faults: Vec<Fault>,
     /// SOFAJRaft's snapshots.
     snapshots: Option<SnapshotFolder>,
     /// TiKV's cluster id and store id, if known.
@@ -133,7 +131,6 @@ impl RocksDbStore {
             codec,
             groups,
             findings,
-            faults: Vec::new(),
             snapshots: None,
             cluster_and_store_id: None,
             _lock: lock,
@@ -150,13 +147,12 @@ impl RocksDbStore {
         // Missing tables are reported both on opening and on reading rows. Drop the duplicates.
         let known = store.database.faults();
         let from_rows = store.findings.split_off(known.len());
-        store.findings.extend(from_rows.into_iter().filter(|it| !known.contains(&it.into())));
+        store.findings.extend(from_rows.into_iter().filter(|it| !known.contains(it)));
         let logged = if layout.may_have_more { Logged::Unknown } else { Logged::Always };
         store.add(store.database.missing_writes(logged));
         store.add(leftover_files_fault(&store.database));
         store.add(store.deletion_warning());
         store.offer_new_current();
-        store.faults = store.findings.iter().map(Fault::from).collect();
         Ok(store)
     }
 
@@ -180,7 +176,7 @@ impl RocksDbStore {
     }
 
     /// Facts about the database, one line each.
-    pub fn evidence(&self) -> Vec<String> {
+    pub(crate) fn evidence(&self) -> Vec<String> {
         let names: Vec<&str> = self.database.family_names().collect();
         vec![
             format!("the layout of {}", self.layout.project),
@@ -214,7 +210,7 @@ impl RocksDbStore {
             let wait = "it or delete anything before you know that the log is permanently lost";
             let precaution = Precaution::StayStopped { server: wait, harm: "" };
             return Some(
-                Finding::note(Rule::REFUSED_DATA, found)
+                Finding::note(Code::REFUSED_DATA, found)
                     .with_precaution(precaution)
                     .in_group(&GroupId::Unnamed),
             );
@@ -229,7 +225,7 @@ impl RocksDbStore {
              loses its vote and may vote twice"
         );
         let finding =
-            Finding::note(Rule::REFUSED_DATA, found).with_precaution(Precaution::BackUpFirst);
+            Finding::note(Code::REFUSED_DATA, found).with_precaution(Precaution::BackUpFirst);
         Some(finding.in_group(&GroupId::Unnamed))
     }
 
@@ -274,7 +270,7 @@ impl RocksDbStore {
                                 }
                                 add(&row.key, SharedBytes::from(row.value()), row.place);
                             }
-                            Err(StoreError::Fault(fault)) => self.findings.push((*fault).into()),
+                            Err(StoreError::Fault(fault)) => self.findings.push(*fault),
                             Err(error) => return Err(error),
                         }
                     }
@@ -283,7 +279,7 @@ impl RocksDbStore {
                     let row = self.database.row(family, key.as_bytes());
                     match row {
                         Ok(row) => first = row.as_ref().and_then(index_in).unwrap_or(first),
-                        Err(StoreError::Fault(fault)) => self.findings.push((*fault).into()),
+                        Err(StoreError::Fault(fault)) => self.findings.push(*fault),
                         Err(error) => return Err(error),
                     }
                 }
@@ -337,7 +333,7 @@ impl RocksDbStore {
             return Ok(());
         }
         let fault = old_state_fault(state.hard.term, term).at(row.place);
-        self.findings.push(fault.in_group(&GroupId::Unnamed).into());
+        self.findings.push(fault.in_group(&GroupId::Unnamed));
         state.hard = HardState { term: Some(term), vote: None, commit: state.hard.commit };
         Ok(())
     }
@@ -350,7 +346,7 @@ impl RocksDbStore {
             let row = match row {
                 Ok(row) => row,
                 Err(StoreError::Fault(fault)) => {
-                    self.findings.push((*fault).into());
+                    self.findings.push(*fault);
                     continue;
                 }
                 Err(error) => return Err(error),
@@ -380,9 +376,9 @@ impl RocksDbStore {
                                 ),
                             };
                             let fault =
-                                Fault::new(Code::IMPOSSIBLE_STATE, kind).at(row.place.clone());
+                                Finding::new(Code::IMPOSSIBLE_STATE, kind).at(row.place.clone());
                             match row.undecodable(fault.in_group(&group)) {
-                                StoreError::Fault(fault) => self.findings.push((*fault).into()),
+                                StoreError::Fault(fault) => self.findings.push(*fault),
                                 error => return Err(error),
                             }
                         }
@@ -419,10 +415,11 @@ impl RocksDbStore {
             };
             let group = GroupId::named(&region.to_string());
             let end = state.bounds.map(|bounds| bounds.last().0);
-            self.findings.extend(
-                wrong_last_entry(&group, end, recorded_last.unwrap_or_default().0)
-                    .map(Finding::from),
-            );
+            self.findings.extend(wrong_last_entry(
+                &group,
+                end,
+                recorded_last.unwrap_or_default().0,
+            ));
             self.groups.insert(group, Group { region, state, local, ..Group::default() });
         }
         Ok(())
@@ -507,7 +504,7 @@ fn read_vote_file(fs: &dyn Fs, dir: &Path) -> Result<Option<(SharedBytes, Place)
 }
 
 /// Reports files left over from a crash. The server removes them on its next start.
-fn leftover_files_fault(database: &Database) -> Option<Fault> {
+fn leftover_files_fault(database: &Database) -> Option<Finding> {
     let files = database.leftovers();
     let first = files.first()?;
     let bytes: u64 = files.iter().map(|file| file.size_bytes).sum();
@@ -522,7 +519,7 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
     };
     let path = Arc::from(&*first.path);
     let place = Place { file: path, offset_bytes: 0, len_bytes: first.size_bytes };
-    let fault = fault_with_message(Code::STRAY_FILES, found).at(place);
+    let fault = Finding::note(Code::STRAY_FILES, found).at(place);
     Some(fault.as_severity(Severity::Info))
 }
 
@@ -538,7 +535,7 @@ fn refuse_hybrid_storage(fs: &dyn Fs, dir: &Path) -> Result<(), StoreError> {
             "SOFAJRaft's HybridLogStorage keeps its newer entries outside RocksDB, in files that \
                raftlog does not read"
                 .to_owned(),
-        way_out: "read this log with the application that wrote it".to_owned(),
+        next_step: "read this log with the application that wrote it".to_owned(),
     })
 }
 
@@ -612,10 +609,6 @@ impl Store for RocksDbStore {
         self.database.files()
     }
 
-    fn opening_faults(&self) -> &[Fault] {
-        &self.faults
-    }
-
     fn applied_in(&self, group: &GroupId) -> Option<LogIndex> {
         let applied = &self.groups.get(group)?.region_metadata;
         applied.apply.map(|apply| LogIndex(apply.applied))
@@ -634,31 +627,21 @@ impl Store for RocksDbStore {
         self.findings.clone()
     }
 
+    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the table
+    /// footers.
     fn check(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        self.examine(level, progress).map(Checked::from)
-    }
-
-    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the table
-    /// footers.
-    fn examine(
-        &self,
-        level: Level,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Examined, StoreError> {
-        let mut checked = Examined { findings: self.findings.clone(), ..Examined::default() };
+        let mut checked = Checked { findings: self.findings.clone(), ..Checked::default() };
         checked.torn_bytes = self.database.torn_bytes();
         let (tables, logs) = self.database.file_counts();
         checked.counts = vec![("tables", tables as u64), ("write-ahead logs", logs as u64)];
         if level == Level::Full {
             let (faults, bytes, blocks) = self.database.check(progress)?;
-            let known = raftlog_model::KnownFaults::of(&self.faults);
-            checked
-                .findings
-                .extend(faults.into_iter().filter(|it| !known.has(it)).map(Finding::from));
+            let known = raftlog_model::KnownFindings::of(&self.findings);
+            checked.findings.extend(faults.into_iter().filter(|it| !known.has(it)));
             checked.checked_bytes = bytes;
             checked.counts.push(("blocks", blocks));
         }
@@ -685,19 +668,8 @@ impl Store for RocksDbStore {
         jraft::text_log_note(self.database.files()).into_iter().collect()
     }
 
-    fn space_notes(&self) -> Vec<Fault> {
-        self.space_findings().iter().map(Fault::from).collect()
-    }
-
     fn snapshot_of(&self, _group: &GroupId) -> Option<&GroupSnapshot> {
         self.snapshots.as_ref()?.newest.as_ref()
-    }
-
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        let snapshots = self.snapshots.as_ref().filter(|_| fault.code == Code::BROKEN_SNAPSHOT);
-        Finding::remedy_among(&self.findings, fault)
-            .or_else(|| Finding::remedy_among(&self.space_findings(), fault))
-            .or_else(|| snapshots.map(|snapshots| snapshots.remedy.clone()))
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

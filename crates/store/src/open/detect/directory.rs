@@ -20,7 +20,7 @@ use crate::open::detect::missing::{
 use crate::open::detect::moved::{Identified, take_old_logs};
 use crate::open::detect::neighbours::{
     describe_unrelated, describe_when_opened, faults_for_interrupted_runs, link_fault,
-    run_leftover_fault, skipped_fault, total_bytes, unused_log_fault,
+    run_leftover, skipped_fault, total_bytes, unused_log_fault,
 };
 use crate::open::detect::redb_files::{
     SortedFiles, Unrelated, common_pattern, is_database, sort_files, take_databases,
@@ -482,8 +482,8 @@ fn no_log_error(
             Owner::of(Observation::UnreadLog(fs, path))
         {
             let what = format!("a log of {format}; raftlog does not read this format");
-            let way_out = "raftlog found no sign of damage: leave the log as it is".to_owned();
-            return StoreError::Unsupported { path: path.clone(), what, way_out }.into();
+            let next_step = "raftlog found no sign of damage: leave the log as it is".to_owned();
+            return StoreError::Unsupported { path: path.clone(), what, next_step }.into();
         }
     }
     let is_empty_log = |file: &&OtherFile| {
@@ -581,7 +581,7 @@ fn faults_beside(
     // reported here.
     let is_own = |path: &Path| servers::check_also_covers(log.format, &log.path, path);
     for (path, size_bytes) in contents.leftovers.iter().filter(|(path, _)| !is_own(path)) {
-        faults.push(run_leftover_fault(fs, path, *size_bytes));
+        faults.push(run_leftover(fs, path, *size_bytes));
     }
     faults.extend(other_logs.iter().filter(|other| !is_own(&other.path)).map(unused_log_fault));
     faults

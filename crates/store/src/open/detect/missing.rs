@@ -18,7 +18,7 @@ use crate::servers::snapshots::Snapshots;
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
-use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 const FORGETS_VOTE: &str = "it would create an empty log and lose its vote";
@@ -26,7 +26,7 @@ const FORGETS_VOTE: &str = "it would create an empty log and lose its vote";
 /// The fault for a path at which a server finds no usable log.
 pub(super) fn no_log_fault(log: &Path, found: String) -> Finding {
     let kind = FaultKind::Rule { expected: "a Raft log".to_owned(), found };
-    Finding::new(Rule::DAMAGED_DATABASE, kind).at(Place {
+    Finding::new(Code::DAMAGED_DATABASE, kind).at(Place {
         file: Arc::from(log),
         offset_bytes: 0,
         len_bytes: 0,
@@ -260,7 +260,7 @@ pub(super) fn misplaced_log_fault(
     let places = [place.to_owned(), place.with_file_name("wal")];
     let place = places.into_iter().find(|place| has_usual_name(log.format, place))?;
     servers::data_dir(log.format, &place).filter(|root| log.path.starts_with(root))?;
-    let changes = way_back(shared.as_ref(), &log.path, &place);
+    let changes = rollback(shared.as_ref(), &log.path, &place);
     let (found, stray) = (log.path.display(), leftover(&place, 0, "").as_severity(Severity::Error));
     let finding = match &changes {
         Some(changes) => stray
@@ -277,7 +277,7 @@ pub(super) fn misplaced_log_fault(
 }
 
 /// What moves `log` to `place`; `None` if the files there show that `log` is only a copy.
-fn way_back(fs: &dyn Fs, log: &Path, place: &Path) -> Option<Vec<FileChange>> {
+fn rollback(fs: &dyn Fs, log: &Path, place: &Path) -> Option<Vec<FileChange>> {
     let is_gone = |path: &Path| fs.symlink_metadata(path).is_err();
     let (folder, log_folder) = (parent_of(place), parent_of(log));
     if unpacking(fs, place).is_some() {

@@ -41,21 +41,17 @@ use raftlog_model::remedy::{Remedy, RepairEffect};
 use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
 
 pub use crate::api::NO_SUCH_PATH;
-#[doc(hidden)]
-pub use crate::compat::detect::*;
 pub use crate::io::packing::Packing;
 #[doc(hidden)]
 pub use expected::has_names_of_node;
 #[doc(hidden)]
-pub use procedures::FINISH_CHANGE;
-#[doc(hidden)]
 pub use stable_file::stable_file;
 
 /// The message for renamed etcd segments.
-pub const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
+pub(crate) const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
                            name after its arrow";
 /// The message for renamed etcd segments when raftlog cannot reconstruct their original names.
-pub const NAMES_LOST: &str = "these are etcd WAL segments whose original names are lost";
+pub(crate) const NAMES_LOST: &str = "these are etcd WAL segments whose original names are lost";
 
 /// What was recognised at a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -241,8 +237,8 @@ fn describe(
     }
     let Candidate { path: store, format, evidence, files, unreadable } = candidate;
     if let Some(what) = unreadable {
-        let way_out = "convert it on a machine with the same byte order first".to_owned();
-        return Err(StoreError::Unsupported { path: store, what, way_out });
+        let next_step = "convert it on a machine with the same byte order first".to_owned();
+        return Err(StoreError::Unsupported { path: store, what, next_step });
     }
     if format.facts().is_directory {
         faults.extend(compressed_part_faults(fs, &store));

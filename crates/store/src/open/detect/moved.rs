@@ -24,7 +24,7 @@ use crate::servers::{Recognised, has_word_for_copy, original_of};
 use crate::target::placeholder::{Placeholder, unfinished_import};
 use crate::target::{CHANGES_FOLDER, imported};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
-use raftlog_model::{Finding, Order, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 /// The logs that another has replaced.
@@ -96,7 +96,7 @@ pub(super) fn take_old_logs(
         old.imported.extend(candidates.extract_if(.., |one| is_imported(one)));
     }
     old.exported.extend(candidates.extract_if(.., |one| export_number(one).is_some()));
-    old.exported.order_by_key(export_number);
+    old.exported.sort_by_key(export_number);
     let fastlogs = candidates.iter().filter(|one| one.format == Format::FastLog);
     for fastlog in Vec::from_iter(fastlogs.map(|one| one.path.clone())) {
         if candidates.iter().all(|one| one.path != fastlog) {
@@ -309,7 +309,7 @@ fn only_store_beside(logs: &[Candidate], placeholder: Option<&Path>) -> Option<P
 /// Corrects the findings for a `store` that was named directly, if it or its neighbour is the old log
 /// in a state machine's store.
 pub(super) fn note_stale_logs(shared: &Arc<dyn Fs>, store: &mut Recognised) {
-    let is_stray = |finding: &Finding| finding.code == Rule::STRAY_FILES;
+    let is_stray = |finding: &Finding| finding.code == Code::STRAY_FILES;
     if store.format != Format::Redb && !store.findings.iter().any(is_stray) {
         return;
     }

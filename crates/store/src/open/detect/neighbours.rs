@@ -98,7 +98,7 @@ pub(super) fn unused_log_fault(log: &Candidate) -> Finding {
 
 /// The fault for a file left behind by an interrupted run of raftlog, by an interrupted rewrite of
 /// a raft-fastlog log, or by a server's own migration.
-pub(super) fn run_leftover_fault(fs: &dyn Fs, path: &Path, size_bytes: u64) -> Finding {
+pub(super) fn run_leftover(fs: &dyn Fs, path: &Path, size_bytes: u64) -> Finding {
     if let Some(finding) = interrupted_import::finding(fs, path, size_bytes) {
         return finding;
     }
@@ -128,7 +128,7 @@ pub(super) fn faults_for_interrupted_runs(
         let other = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
         if other.strip_prefix(&*name).is_some_and(|suffix| suffix.starts_with('.')) {
             let found = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
-            faults.push(run_leftover_fault(fs, &path, found.size_bytes));
+            faults.push(run_leftover(fs, &path, found.size_bytes));
         }
     }
     Ok(faults)

@@ -6,7 +6,7 @@ use crate::api::place_of;
 use crate::journal::{Recorded, Status};
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Advice, Loss, Procedure, Remedy, Word};
-use raftlog_model::{Finding, Rule};
+use raftlog_model::{Code, Finding};
 
 /// A repair finds the pages of a redb file without its header only if it is told the format.
 pub(super) fn search_as_redb(log: &Path) -> Remedy {
@@ -26,11 +26,11 @@ pub(super) fn rename_segments(names: &[(&Path, &str)]) -> Remedy {
         .ending(". Rename the files, then try again")
         .change("rename the files as listed, then try again", names.iter().map(rename))
         .local()
-        .released_as(Remedy::RenameSegments)
+        .into()
 }
 
 /// The name of the remedy for an interrupted change.
-pub const FINISH_CHANGE: &str = "finish-change";
+pub(crate) const FINISH_CHANGE: &str = "finish-change";
 
 /// The error for a node in which raftlog was interrupted.
 pub(super) fn unfinished_change(change: &Recorded) -> Finding {
@@ -45,7 +45,7 @@ pub(super) fn unfinished_change(change: &Recorded) -> Finding {
         Status::Reverting => finish,
         _ => finish.step(other_way, []),
     };
-    let mut finding = Finding::note(Rule::UNFINISHED_CHANGE, found).at(place_of(&change.file()));
+    let mut finding = Finding::note(Code::UNFINISHED_CHANGE, found).at(place_of(&change.file()));
     finding.advice = Some(Advice::specific(finish.local().into(), Path::new("").into()));
     finding
 }

@@ -15,7 +15,6 @@ use crate::formats::redb::{
 };
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::COPY_SUFFIXES;
-use raftlog_model::Order;
 use raftlog_vfs::Fs;
 
 /// Why a file does not belong to the log.
@@ -115,7 +114,7 @@ pub(super) fn take_databases(
     if candidates.is_empty() && LogLayout::is_in(schema) {
         // The layout fits no file. Opening the likely log says why.
         *candidates = databases;
-        return take_databases(fs, candidates, &RedbSchema { schema: None, ..schema.clone() });
+        return take_databases(fs, candidates, &schema.without_schema());
     }
     if candidates.is_empty() {
         // A file with only a HardState is a log if no other file is.
@@ -329,7 +328,7 @@ fn combine(
         .map(|other| StoreFile { path: other.path.clone(), size_bytes: other.size_bytes });
     let redb = files.iter().flat_map(|one| one.files.iter().cloned());
     let mut all: Vec<StoreFile> = redb.chain(other_files).collect();
-    all.order_by(|a, b| a.path.cmp(&b.path));
+    all.sort_by(|a, b| a.path.cmp(&b.path));
     let description_of_others = match others.len() {
         0 => String::new(),
         count => format!(", {count} of them empty or not a redb file"),

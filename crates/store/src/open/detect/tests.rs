@@ -4,9 +4,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::*;
-use crate::open::open;
+use crate::open::{OpenStore, recognise};
 use raftlog_model::Code;
 use raftlog_vfs::os::{OsClock, OsFs};
+
+fn open(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn raftlog_vfs::Clock,
+    path: &Path,
+    options: &OpenOptions,
+) -> Result<OpenStore, StoreError> {
+    Ok(OpenStore::open(fs, clock, path, options, &mut crate::api::unwatched)?)
+}
 
 /// A temporary directory, and its file system.
 struct TestDirectory {
@@ -36,13 +45,13 @@ impl TestDirectory {
         self.file(name, &std::fs::read(fixture).expect("fixture"))
     }
 
-    fn detect(&self, name: &str) -> Result<Detected, StoreError> {
-        detect(&self.fs, &self.path(name), &OpenOptions::default())
+    fn detect(&self, name: &str) -> Result<Found, StoreError> {
+        Ok(recognise(&self.fs, &self.path(name), &OpenOptions::default())?)
     }
 
-    fn described(&self, name: &str) -> Description {
+    fn described(&self, name: &str) -> Recognised {
         match self.detect(name) {
-            Ok(Detected::Store(description)) => *description,
+            Ok(Found::Store(description)) => *description,
             other => panic!("{name}: {other:?}"),
         }
     }
@@ -191,7 +200,7 @@ fn other_files_are_described() {
         assert!(reason.contains(description), "{name}: {reason}");
     }
     directory.file("backup", &[0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff]);
-    assert!(matches!(directory.detect("backup"), Ok(Detected::Archive { .. })));
+    assert!(matches!(directory.detect("backup"), Ok(Found::Archive(_))));
 }
 
 #[test]
@@ -228,32 +237,32 @@ fn a_data_dir_is_recognised_with_its_product_and_node() {
     assert_eq!(found.data_dir, Some(directory.path("dkron")));
     let opened = open(&directory.fs, &OsClock, &directory.path("dkron"), &OpenOptions::default())
         .expect("opens");
-    assert_eq!(opened.description.layout.unwrap().product, Product::Dkron);
+    assert_eq!(opened.description.ownership.unwrap().server.id(), "dkron");
 
     directory.file("nomad/server/raft/raft.db", &bolt(&["conf", "logs"]));
     directory.file("nomad/server/raft/version", b"3");
     directory.file("nomad/server/node-id", b"838d735a\n");
-    let layout = directory.described("nomad").layout.unwrap();
-    assert_eq!((layout.product, layout.node.as_deref()), (Product::Nomad, Some("838d735a")));
+    let layout = directory.described("nomad").ownership.unwrap();
+    assert_eq!((layout.server.id(), layout.node.as_deref()), ("nomad", Some("838d735a")));
 
     directory.file("consul/raft/raft.db", &bolt(&["conf", "logs"]));
     directory.file("consul/raft/peers.info", b"text");
     directory.file("consul/serf/local.snapshot", b"text");
-    assert_eq!(directory.described("consul").layout.unwrap().product, Product::Consul);
+    assert_eq!(directory.described("consul").ownership.unwrap().server.id(), "consul");
 
     directory.file("vault/raft/raft.db", &bolt(&["conf", "logs"]));
     directory.file("vault/vault.db", &bolt(&["config", "data"]));
-    assert_eq!(directory.described("vault").layout.unwrap().product, Product::Vault);
+    assert_eq!(directory.described("vault").ownership.unwrap().server.id(), "vault");
 
     directory.file("etcd/member/wal/0000000000000000-0000000000000000.wal", &ETCD_FIRST_RECORD);
     directory.file("etcd/member/snap/db", &bolt(&["key", "meta"]));
-    assert_eq!(directory.described("etcd").layout.unwrap().product, Product::Etcd);
+    assert_eq!(directory.described("etcd").ownership.unwrap().server.id(), "etcd");
 
     directory.file("ours/log/anchor.fastlog", b"FLOGANCH");
-    assert_eq!(directory.described("ours").layout.unwrap().product, Product::Raftlog);
+    assert_eq!(directory.described("ours").ownership.unwrap().server.id(), "raftlog");
 
     directory.file("odd/raft/raft.db", &raft_fastlog());
-    assert_eq!(directory.described("odd").layout.unwrap().product, Product::Hashicorp);
+    assert_eq!(directory.described("odd").ownership.unwrap().server.id(), "hashicorp");
     let inside = directory.described("odd/raft/raft.db");
     assert_eq!(inside.data_dir, Some(directory.path("odd")));
 }
@@ -270,10 +279,10 @@ fn the_operator_chooses_between_two_backends_in_one_data_dir() {
     assert_eq!(candidates.len(), 2);
     assert!(candidates[0].contains("raft.db") && candidates[0].contains("so does Nomad"));
     let options = OpenOptions { format: Some(Format::RaftWal), ..OpenOptions::default() };
-    assert!(detect(&directory.fs, &directory.path("d"), &options).is_ok(), "--from decides");
+    assert!(recognise(&directory.fs, &directory.path("d"), &options).is_ok(), "--from decides");
     let named = directory.described("d/raft/raft.db");
-    assert_eq!(named.faults.len(), 1, "the other backend is a leftover");
-    assert_eq!(named.faults[0].code, Code::STRAY_FILES);
+    assert_eq!(named.findings.len(), 1, "the other backend is a leftover");
+    assert_eq!(named.findings[0].code, Code::STRAY_FILES);
 }
 
 #[test]
@@ -285,15 +294,15 @@ fn leftovers_are_reported_and_never_chosen() {
     directory.redb("d/raft/raft.db.failed.2");
     let found = directory.described("d");
     assert_eq!(found.store, directory.path("d/raft/raft.db"));
-    let codes: Vec<Code> = found.faults.iter().map(|fault| fault.code).collect();
+    let codes: Vec<Code> = found.findings.iter().map(|fault| fault.code).collect();
     assert_eq!(codes, [Code::STRAY_FILES; 3]);
     let alone = OpenOptions { alone: true, ..OpenOptions::default() };
-    let Ok(Detected::Store(found)) = detect(&directory.fs, &directory.path("d"), &alone) else {
+    let Ok(Found::Store(found)) = recognise(&directory.fs, &directory.path("d"), &alone) else {
         panic!("a store")
     };
-    assert!(found.faults.is_empty());
+    assert!(found.findings.is_empty());
     // No server opens a file with this name, so the files next to it do not matter.
-    assert!(directory.described("d/raft/raft.db.boltdb").faults.is_empty());
+    assert!(directory.described("d/raft/raft.db.boltdb").findings.is_empty());
     directory.redb("e/only.redb.partial");
     directory.reason_for_refusal("e");
 }
@@ -307,7 +316,7 @@ fn several_logs_in_one_directory_are_ambiguous() {
         panic!("ambiguous")
     };
     assert_eq!(candidates.len(), 2);
-    assert!(directory.described("d/a.redb").faults.is_empty());
+    assert!(directory.described("d/a.redb").findings.is_empty());
 }
 
 #[test]

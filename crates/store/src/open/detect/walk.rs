@@ -15,7 +15,6 @@ use crate::servers;
 use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
-use raftlog_model::Order;
 use raftlog_vfs::{FileKind, Fs, Metadata, is_file_system_folder};
 
 /// Maximum directory depth of the search.
@@ -128,7 +127,7 @@ impl DirectoryContents {
         found.given = dir.to_owned();
         found.search(fs, dir)?;
         found.follow_links(fs);
-        found.candidates.order_by(|a, b| a.path.cmp(&b.path));
+        found.candidates.sort_by(|a, b| a.path.cmp(&b.path));
         Ok(found)
     }
 

@@ -24,14 +24,14 @@ pub fn value(bytes: &[u8]) -> Option<Value> {
 
 /// Decodes `bytes` as a single struct encoded by a Go program. Go programs write byte strings as
 /// text, so bytes that are not text are shown with escapes. Times are recognised.
-pub fn go_struct(bytes: &[u8]) -> Option<Value> {
+pub(crate) fn go_struct(bytes: &[u8]) -> Option<Value> {
     let is_go = true;
     let decoded = Reader::new(bytes, is_go).single_value().filter(Value::is_object);
     decoded.or_else(|| consul_entry(bytes))
 }
 
 /// The encoded value of the field `name` in the map with which `bytes` begin.
-pub fn field<'b>(bytes: &'b [u8], name: &str) -> Option<&'b [u8]> {
+pub(crate) fn field<'b>(bytes: &'b [u8], name: &str) -> Option<&'b [u8]> {
     let mut input = Input { rest: bytes };
     let Token::Map(count) = input.token()? else { return None };
     let mut found = None;
@@ -45,7 +45,7 @@ pub fn field<'b>(bytes: &'b [u8], name: &str) -> Option<&'b [u8]> {
 
 /// Calls `visit` with the name and the encoded value of each field of the map with which `bytes` begin. A
 /// nil counts as an empty map, as in Go. `None` if there is no map, or if `visit` returns that.
-pub fn each_field<'b>(
+pub(crate) fn each_field<'b>(
     bytes: &'b [u8],
     mut visit: impl FnMut(&'b [u8], &'b [u8]) -> Option<()>,
 ) -> Option<()> {
@@ -67,7 +67,7 @@ pub fn number(bytes: &[u8]) -> Option<u64> {
 }
 
 /// The encoded elements of the array with which `bytes` begin.
-pub fn elements(bytes: &[u8]) -> Option<Vec<&[u8]>> {
+pub(crate) fn elements(bytes: &[u8]) -> Option<Vec<&[u8]>> {
     let mut input = Input { rest: bytes };
     let Token::Array(count) = input.token()? else { return None };
     (0..count).map(|_| input.encoded_value()).collect()
@@ -82,7 +82,7 @@ pub fn string(bytes: &[u8]) -> Option<&[u8]> {
 }
 
 /// Whether `bytes` begin with a complete map, array or byte string. Nothing is built.
-pub fn begins_with_container(bytes: &[u8]) -> bool {
+pub(crate) fn begins_with_container(bytes: &[u8]) -> bool {
     match (Input { rest: bytes }).token() {
         Some(Token::Array(_) | Token::Map(_)) => Input { rest: bytes }.encoded_value().is_some(),
         first => matches!(first, Some(Token::Text(_) | Token::Bytes(_) | Token::Nil)),

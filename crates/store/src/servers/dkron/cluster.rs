@@ -9,7 +9,7 @@ use crate::servers::dkron::jobs::{KEY_PREFIX, rows};
 use crate::servers::questions::{Objection, Peer, Peers};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Advice, Rejoin, Remedy};
-use raftlog_model::{EntryKind, Finding, IndexRange, LogIndex, Rule};
+use raftlog_model::{Code, EntryKind, Finding, IndexRange, LogIndex};
 
 const NAMES_SHOWN: usize = 8;
 
@@ -106,7 +106,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
                 other.path,
                 names.join(", ")
             );
-            let mut finding = Finding::note(Rule::STATES_DIFFER, found);
+            let mut finding = Finding::note(Code::STATES_DIFFER, found);
             let rejoin = Remedy::Rejoin(Rejoin::new(Some(false), &[]));
             finding.advice = Some(Advice::specific(rejoin, Path::new(node.path).into()));
             Objection { unfit: vec![node.path.to_owned()], ..Objection::of(finding) }
@@ -115,7 +115,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
     if !is_complete {
         let found = "the job names were not compared on all nodes: some nodes were given as \
             summaries, are damaged, or are too far behind";
-        findings.push(Objection::of(Finding::note(Rule::UNCHECKED, found)));
+        findings.push(Objection::of(Finding::note(Code::UNCHECKED, found)));
     }
     findings
 }

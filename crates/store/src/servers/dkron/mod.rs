@@ -22,7 +22,7 @@ use crate::servers::replayed::{first_changed, stops_every_server};
 use crate::servers::{Facts, Owner, Questions, Recovers, Site, UNKNOWN_PROGRAM, decoders};
 use raftlog_model::bytes::fields;
 use raftlog_model::remedy::{Remedy, RepairEffect};
-use raftlog_model::{Rule, TimeForm};
+use raftlog_model::{Code, TimeForm};
 
 static FACTS: Facts = Facts {
     id: "dkron",
@@ -156,12 +156,12 @@ fn effect(case: Case<'_>) -> Effect {
     match (case.code(), case.finding.remedy()) {
         _ if stops_every_server(case.finding) => Effect::Fails,
         // It skips the entry.
-        ((Rule::UNDECODABLE, true), _) if case.is_replayed && !case.is_log_damaged => Effect::Loses,
+        ((Code::UNDECODABLE, true), _) if case.is_replayed && !case.is_log_damaged => Effect::Loses,
         (_, Some(Remedy::Repair(RepairEffect::RenewsFreelist))) => Effect::Refuses,
         // It reads the page when it next compacts its log.
-        ((Rule::DAMAGED_DATABASE, true), _) if case.is_covered => Effect::Limited,
+        ((Code::DAMAGED_DATABASE, true), _) if case.is_covered => Effect::Limited,
         // According to the source of tidwall/raft-fastlog.
-        ((Rule::TORN_WRITE, true), _) => Effect::Refuses,
+        ((Code::TORN_WRITE, true), _) => Effect::Refuses,
         _ => on_hashicorp_raft(case),
     }
 }

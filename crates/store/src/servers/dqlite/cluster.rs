@@ -3,7 +3,7 @@
 use crate::servers::Membership;
 use crate::servers::questions::{Objection, Parting, Peer, Peers};
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Finding, LogIndex, Rule, Severity, Term};
+use raftlog_model::{Code, Finding, LogIndex, Severity, Term};
 
 const FILL_FIRST: &str = "Do not start the node before its data has been replaced";
 
@@ -19,7 +19,7 @@ pub(super) fn objections(nodes: &Peers<'_>) -> Vec<Objection> {
 impl Peer<'_> {
     /// The index of the first entry in its open segments.
     fn open_from(&self) -> Option<LogIndex> {
-        self.notes.iter().find(|it| it.code == Rule::UNCHECKED)?.index
+        self.notes.iter().find(|it| it.code == Code::UNCHECKED)?.index
     }
 
     /// True if its id is unknown.
@@ -45,7 +45,7 @@ impl Peers<'_> {
              their indexes have probably shifted: the closed segment before them is lost",
             suspect.path
         );
-        let finding = error(Rule::MISSING_FILES, found, suspect.open_from()?).with_remedy(refill());
+        let finding = error(Code::MISSING_FILES, found, suspect.open_from()?).with_remedy(refill());
         Some(Objection { explains_conflict: true, ..no_leader(finding, Vec::new()) })
     }
 
@@ -89,7 +89,7 @@ impl Peers<'_> {
              the leader of a single-node cluster, with an old database",
             peer.path, other.path
         );
-        let finding = error(Rule::MISSING_FILES, found, last.index.next().unwrap_or(last.index))
+        let finding = error(Code::MISSING_FILES, found, last.index.next().unwrap_or(last.index))
             .with_remedy(refill());
         Some(Objection::of(finding))
     }
@@ -137,7 +137,7 @@ impl Peers<'_> {
                 let newest = stale.iter().filter(|it| it.log.recency() == log.recency());
                 let newest = newest.map(|it| it.path.to_owned()).collect();
                 objections.push(no_leader(
-                    error(Rule::HARMFUL_START, found, index).with_remedy(remedy),
+                    error(Code::HARMFUL_START, found, index).with_remedy(remedy),
                     newest,
                 ));
             }
@@ -175,7 +175,7 @@ fn stale_peer(path: &str, stale: &str, is_member: bool, index: LogIndex) -> Find
         ),
     };
     let remedy = Remedy::from(Procedure::sentences("finish-recovery", Loss::OwnCopy, text));
-    error(Rule::HARMFUL_START, found, index).with_remedy(remedy)
+    error(Code::HARMFUL_START, found, index).with_remedy(remedy)
 }
 
 /// The node may be on another machine, so this has no command.
@@ -183,7 +183,7 @@ fn refill() -> Remedy {
     Procedure::sentence("refill", Loss::OwnCopy, FILL_FIRST).into()
 }
 
-fn error(code: Rule, found: String, index: LogIndex) -> Finding {
+fn error(code: Code, found: String, index: LogIndex) -> Finding {
     Finding::note(code, found).as_severity(Severity::Error).at_index(index)
 }
 

@@ -19,7 +19,7 @@ use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers, Site};
 use procedures::new_address;
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{Finding, LogIndex, Rule};
+use raftlog_model::{Code, Finding, LogIndex};
 
 const FAMILY: Facts = Facts {
     log: LogFacts {
@@ -152,7 +152,7 @@ impl Questions for Dqlite {
         let is_lxd = *self == Dqlite::Lxd;
         let outlook = node.outlook(|case| match case.finding.code {
             // It tries to found a cluster.
-            Rule::MISSING_TERM if is_lxd => Effect::Fails,
+            Code::MISSING_TERM if is_lxd => Effect::Fails,
             _ => effect(case),
         });
         let unread = FAMILY
@@ -226,17 +226,17 @@ fn own_id(site: Site<'_>) -> Option<String> {
 /// The reader plays the start through, and has one finding for the outcome.
 fn effect(case: Case<'_>) -> Effect {
     match case.code() {
-        (Rule::REFUSED_DATA, _) => Effect::Refuses,
+        (Code::REFUSED_DATA, _) => Effect::Refuses,
         // Without its first configuration, the server may also crash.
-        (Rule::HARMFUL_START, _) if case.finding.index == Some(LogIndex(1)) => Effect::Fails,
-        (Rule::HARMFUL_START, _) => Effect::Loses,
-        (Rule::DOUBTFUL_MEMBERS, true) if case.file_name() == INFO => Effect::Fails,
-        (Rule::STRAY_FILES, false) if passes_for_segment(case.file_name()) => Effect::Unknown,
-        (Rule::TORN_WRITE, _) => Effect::Torn,
-        (Rule::MISSING_TERM, false) => Effect::Harmless,
-        (Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT | Rule::BROKEN_SNAPSHOT | Rule::DAMAGE, _)
-        | (Rule::MISSING_FILES | Rule::STRAY_FILES | Rule::IMPOSSIBLE_STATE, _)
-        | (Rule::UNSEEN_SNAPSHOT, _) => Effect::Harmless,
+        (Code::HARMFUL_START, _) if case.finding.index == Some(LogIndex(1)) => Effect::Fails,
+        (Code::HARMFUL_START, _) => Effect::Loses,
+        (Code::DOUBTFUL_MEMBERS, true) if case.file_name() == INFO => Effect::Fails,
+        (Code::STRAY_FILES, false) if passes_for_segment(case.file_name()) => Effect::Unknown,
+        (Code::TORN_WRITE, _) => Effect::Torn,
+        (Code::MISSING_TERM, false) => Effect::Harmless,
+        (Code::HOLE | Code::GAP_AFTER_SNAPSHOT | Code::BROKEN_SNAPSHOT | Code::DAMAGE, _)
+        | (Code::MISSING_FILES | Code::STRAY_FILES | Code::IMPOSSIBLE_STATE, _)
+        | (Code::UNSEEN_SNAPSHOT, _) => Effect::Harmless,
         _ => Effect::Unknown,
     }
 }
@@ -245,13 +245,13 @@ fn effect(case: Case<'_>) -> Effect {
 fn unprovable(finding: &Finding) -> Option<&'static str> {
     let name = finding.file()?.file_name().unwrap_or_default();
     match finding.code {
-        Rule::STRAY_FILES if name.as_encoded_bytes().starts_with(b"corrupt-") => {
+        Code::STRAY_FILES if name.as_encoded_bytes().starts_with(b"corrupt-") => {
             Some("it renamed segments as corrupt at an earlier start")
         }
-        Rule::UNCHECKED if name.as_encoded_bytes().starts_with(b"open-") => {
+        Code::UNCHECKED if name.as_encoded_bytes().starts_with(b"open-") => {
             Some("it was killed, and a deleted segment at the end of its log cannot be detected")
         }
-        Rule::UNCHECKED => Some("it has no log, and can receive one only from a leader"),
+        Code::UNCHECKED => Some("it has no log, and can receive one only from a leader"),
         _ => None,
     }
 }

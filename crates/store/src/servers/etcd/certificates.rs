@@ -11,7 +11,7 @@ use crate::api::place_of;
 use crate::servers::beside::{do_without, own_file, read, refused, unreadable};
 use crate::servers::pem::Pem;
 use crate::servers::{Commands, Recognised};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::Fs;
 
 /// The folder in the data directory.
@@ -45,7 +45,7 @@ pub(super) fn refused_pair(
         "etcd then generates a new key and certificate",
         "A client that trusts the old certificate needs the new one",
     ];
-    let remedy = (worst.code == Rule::REFUSED_DATA).then(|| do_without(&folders, &then));
+    let remedy = (worst.code == Code::REFUSED_DATA).then(|| do_without(&folders, &then));
     Some(worst.with_remedy(remedy))
 }
 
@@ -69,7 +69,7 @@ fn check_pair(fs: &dyn Fs, folder: &Path, flag: &str) -> Option<Finding> {
     let [Pem { bytes: certificate, .. }, key] = contents.as_slice() else { return None };
     let doubt = |what: &str| {
         let found = format!("{what}, so etcd may not start with {flag}");
-        Finding::note(Rule::REFUSED_DATA, found).at(place_of(folder)).as_severity(Severity::Warning)
+        Finding::note(Code::REFUSED_DATA, found).at(place_of(folder)).as_severity(Severity::Warning)
     };
     let Some(is_sound) = der::is_sound_certificate(certificate) else {
         let found = format!("the certificate cannot be parsed, so etcd does not start with {flag}");

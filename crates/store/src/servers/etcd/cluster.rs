@@ -4,7 +4,7 @@ use crate::api::StateMark;
 use crate::formats::etcd_wal::Grants;
 use crate::servers::etcd::procedures::replace_odd_member;
 use crate::servers::questions::{Objection, Peer, Peers};
-use raftlog_model::{Finding, Rule};
+use raftlog_model::{Code, Finding};
 
 /// How far two stores could be compared.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +39,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
         let unfit = suspects(&differing, stores.len());
         let odd = unfit.first().filter(|_| unfit.len() == 1).map(String::as_str);
         let finding =
-            Finding::note(Rule::STATES_DIFFER, format!("the key-value stores of {first}"));
+            Finding::note(Code::STATES_DIFFER, format!("the key-value stores of {first}"));
         let finding = finding.with_remedy(replace_odd_member(odd));
         return vec![Objection { unfit, ..Objection::of(finding) }];
     }
@@ -57,7 +57,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
                 Some(format!("the key-value store of {} was not compared", paths.join(", ")))
             }
         };
-        findings.extend(found.map(|found| Finding::note(Rule::UNCHECKED, found)));
+        findings.extend(found.map(|found| Finding::note(Code::UNCHECKED, found)));
     }
     findings.into_iter().map(Objection::of).collect()
 }

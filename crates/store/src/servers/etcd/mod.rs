@@ -42,7 +42,7 @@ use procedures::{
     MOVE_AWAY, add_member_again, clear, from_store, moving_away, new_member, without_log,
 };
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{FaultKind, Finding, Rule};
+use raftlog_model::{Code, FaultKind, Finding};
 use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
@@ -273,38 +273,38 @@ fn effect(case: Case<'_>) -> Effect {
         && case.file_name() == "db"
         && case.last.is_some_and(|last| last.next() == case.finding.index);
     match case.code() {
-        (Rule::OLDER_COMMIT | Rule::DAMAGED_DATABASE, false) if is_replayed => Effect::Harmless,
-        (Rule::DAMAGED_DATABASE, false) if is_overlooked(&case.finding.facts) => Effect::Harmless,
+        (Code::OLDER_COMMIT | Code::DAMAGED_DATABASE, false) if is_replayed => Effect::Harmless,
+        (Code::DAMAGED_DATABASE, false) if is_overlooked(&case.finding.facts) => Effect::Harmless,
         // A restored member whose log still begins at entry 1 has started without its data.
-        (Rule::BROKEN_SNAPSHOT, true) if lacks_file && case.is_log_damaged => Effect::Fails,
-        (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,
-        (Rule::STATE_MISMATCH, true) if skips_only_noop => Effect::Torn,
+        (Code::BROKEN_SNAPSHOT, true) if lacks_file && case.is_log_damaged => Effect::Fails,
+        (Code::BROKEN_SNAPSHOT | Code::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,
+        (Code::STATE_MISMATCH, true) if skips_only_noop => Effect::Torn,
         // It sets a damaged file aside, and takes an older one or the whole log.
-        (Rule::BROKEN_SNAPSHOT, _) => Effect::Harmless,
-        (Rule::CHANGED_VALUE, true) => Effect::Loses,
+        (Code::BROKEN_SNAPSHOT, _) => Effect::Harmless,
+        (Code::CHANGED_VALUE, true) => Effect::Loses,
         // It is in an old revision, or in a row that etcd can do without.
-        (Rule::CHANGED_VALUE, false) => Effect::Harmless,
-        (Rule::REFUSED_DATA, true) if case.is_below(certificates::FIXTURES) => Effect::Refuses,
+        (Code::CHANGED_VALUE, false) => Effect::Harmless,
+        (Code::REFUSED_DATA, true) if case.is_below(certificates::FIXTURES) => Effect::Refuses,
         // The reader gives a store of another cluster an index only if etcd would skip writes.
-        (Rule::DOUBTFUL_MEMBERS, true)
+        (Code::DOUBTFUL_MEMBERS, true)
             if case.file_name() == "db" && case.finding.index.is_some() =>
         {
             Effect::Fails
         }
-        (Rule::DOUBTFUL_MEMBERS, true) if is_copy => Effect::Fails,
-        (Rule::MEMBER_LISTS_DIFFER, _) if is_for_upgrade => Effect::Harmless,
-        (Rule::REMOVED_NODE, true) => Effect::Fails,
+        (Code::DOUBTFUL_MEMBERS, true) if is_copy => Effect::Fails,
+        (Code::MEMBER_LISTS_DIFFER, _) if is_for_upgrade => Effect::Harmless,
+        (Code::REMOVED_NODE, true) => Effect::Fails,
         // It ignores a snapshot that its log does not name.
-        (Rule::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,
-        (Rule::DAMAGED_DATABASE, true) if case.file_name() == "db" => Effect::Fails,
-        (Rule::HOLE | Rule::COMMIT_BEYOND_LOG | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
-        (Rule::DAMAGE | Rule::MISSING_FILES | Rule::STATE_MISMATCH, true) => Effect::Fails,
-        (Rule::HARMFUL_START, true) => Effect::Fails,
-        (Rule::ALARM, _) => Effect::Limited,
+        (Code::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,
+        (Code::DAMAGED_DATABASE, true) if case.file_name() == "db" => Effect::Fails,
+        (Code::HOLE | Code::COMMIT_BEYOND_LOG | Code::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
+        (Code::DAMAGE | Code::MISSING_FILES | Code::STATE_MISMATCH, true) => Effect::Fails,
+        (Code::HARMFUL_START, true) => Effect::Fails,
+        (Code::ALARM, _) => Effect::Limited,
         // Not even a leader may make up for what was cut off.
-        (Rule::TORN_WRITE, false) if is_cut_segment(case.finding) => Effect::Unknown,
-        (Rule::TORN_WRITE, false) => Effect::Torn,
-        (Rule::STRAY_FILES, false) if case.is_below("snap") => Effect::Harmless,
+        (Code::TORN_WRITE, false) if is_cut_segment(case.finding) => Effect::Unknown,
+        (Code::TORN_WRITE, false) => Effect::Torn,
+        (Code::STRAY_FILES, false) if case.is_below("snap") => Effect::Harmless,
         _ => case.effect_of_leftover(),
     }
 }
@@ -334,7 +334,7 @@ fn alarm(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Find
              other stores: etcd refuses reads and writes"
         ),
     };
-    Some(Finding::note(Rule::ALARM, found).at(place_of(&snap.join("db"))).with_remedy(clear(worst)))
+    Some(Finding::note(Code::ALARM, found).at(place_of(&snap.join("db"))).with_remedy(clear(worst)))
 }
 
 fn evidence(fs: &dyn Fs, member: &Path) -> Evidence {

@@ -30,7 +30,7 @@ pub(crate) fn add_member_again() -> Remedy {
             backup"
     );
     let procedure = Procedure::sentence("add-member-again", Loss::OwnCopyOrLaterWrites, &text);
-    procedure.released_as(Remedy::AddMemberAgain)
+    procedure.into()
 }
 
 /// Makes a new cluster from the key-value store that has applied the most.
@@ -47,10 +47,7 @@ pub(crate) fn new_member(is_only_member: bool) -> Remedy {
     } else {
         Procedure::sentences("new-member", Loss::OwnCopyOrLaterWrites, in_cluster)
     };
-    procedure
-        .say(AFTER_GOING_BACK)
-        .because(STORE_IS_AHEAD)
-        .released_as(Remedy::NewMember { is_only_member })
+    procedure.say(AFTER_GOING_BACK).because(STORE_IS_AHEAD).into()
 }
 
 /// For an only member whose log and key-value store are both of no use.
@@ -117,7 +114,6 @@ pub(crate) fn only_member(
     let new = Word::Unused(node.to_owned(), SUFFIX);
     let apply =
         Word::Apply { result: node.to_owned(), suffix: Some(SUFFIX), node: node.to_owned() };
-    let (store, peer) = (store.to_owned(), peer.to_owned());
     Procedure::sentences("new-member", Loss::LaterWrites, sentences)
         .step(if_older, [Word::Shell(begin), new, Word::Shell(urls)])
         .step(
@@ -130,7 +126,7 @@ pub(crate) fn only_member(
         .losing(Lost::After(applied))
         .because(STORE_IS_AHEAD)
         .local()
-        .released_as(Remedy::MemberFromStore { command: restore, store, peer, applied })
+        .into()
 }
 
 /// For a member of a cluster that has only its `store` left.
@@ -196,7 +192,7 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
         .ending(format!("{joint}{}", why.join(". ")))
         .change(why.first()?, paths.iter().cloned().map(Action::SetAside))
         .local();
-    Some(procedure.released_as(Remedy::MoveAway(obstacle, paths.to_vec())))
+    Some(procedure.into())
 }
 
 pub(super) fn clear(alarm: Alarm) -> Remedy {

@@ -99,7 +99,7 @@ impl Truth {
         doubt.map_or(holds.into(), Truth::Maybe)
     }
 
-    pub fn and(self, other: Truth) -> Truth {
+    pub(crate) fn and(self, other: Truth) -> Truth {
         match (self, other) {
             (Truth::No, _) | (_, Truth::No) => Truth::No,
             (Truth::Yes, other) => other,
@@ -111,7 +111,7 @@ impl Truth {
         !(!self).and(!other)
     }
 
-    pub fn doubt(self) -> Option<Doubt> {
+    pub(crate) fn doubt(self) -> Option<Doubt> {
         match self {
             Truth::Maybe(doubt) => Some(doubt),
             Truth::Yes | Truth::No => None,

@@ -138,7 +138,7 @@ pub struct Command<'c> {
 
 impl Command<'_> {
     /// A record for `value`, which must be a part of the payload.
-    pub fn record_of(&self, value: &[u8]) -> Record {
+    pub(crate) fn record_of(&self, value: &[u8]) -> Record {
         let offset = value.as_ptr().addr().saturating_sub(self.payload.as_ptr().addr()) as u64;
         let place = match value {
             [] => Value::Bytes(Vec::new()),
@@ -148,7 +148,7 @@ impl Command<'_> {
     }
 
     /// Says that raftlog cannot tell how this command has ended.
-    pub fn maybe(&self, cause: Cause) -> Truth {
+    pub(crate) fn maybe(&self, cause: Cause) -> Truth {
         Truth::Maybe(Doubt { entry: self.index, cause })
     }
 }

@@ -64,23 +64,23 @@ const BYTES: u8 = 2;
 const HAS_RARE_PARTS: u8 = 4;
 
 impl Record {
-    pub fn new(value: Value, size_bytes: u64) -> Record {
+    pub(crate) fn new(value: Value, size_bytes: u64) -> Record {
         Record { value, size_bytes, ..Record::default() }
     }
 
     /// Whether the key of `record` exists.
-    pub fn exists(record: Option<&Record>) -> Truth {
+    pub(crate) fn exists(record: Option<&Record>) -> Truth {
         record.map_or(Truth::No, |it| Truth::unless(it.doubt, true))
     }
 
     /// The record after a deletion that may have failed. An earlier doubt stays, unless it is only a gap.
-    pub fn perhaps_deleted(self, doubt: Doubt) -> Record {
+    pub(crate) fn perhaps_deleted(self, doubt: Doubt) -> Record {
         let earlier = self.doubt.filter(|earlier| *earlier != Doubt::GAP);
         Record { doubt: earlier.or(Some(doubt)), undecided: Some(Undecided::Delete), ..self }
     }
 
     /// The record of a write that the server accepts only if `condition` holds.
-    pub fn on_condition(self, condition: Truth) -> Record {
+    pub(crate) fn on_condition(self, condition: Truth) -> Record {
         match condition {
             Truth::Yes => self,
             Truth::No | Truth::Maybe(_) => Record { undecided: Some(Undecided::Write), ..self },
@@ -88,7 +88,7 @@ impl Record {
     }
 
     /// Any doubt about it.
-    pub fn any_doubt(&self) -> Option<Doubt> {
+    pub(crate) fn any_doubt(&self) -> Option<Doubt> {
         self.doubt.or(self.past_doubt)
     }
 

@@ -35,7 +35,7 @@ impl<'k> Span<'k> {
         first
     }
 
-    pub fn contains(self, key: &[u8]) -> bool {
+    pub(crate) fn contains(self, key: &[u8]) -> bool {
         match self {
             Span::One(only) => key == only,
             Span::Prefix(prefix) => prefix.is_empty() || key.starts_with(prefix),
@@ -44,7 +44,7 @@ impl<'k> Span<'k> {
         }
     }
 
-    pub fn overlaps(self, other: Span<'_>) -> bool {
+    pub(crate) fn overlaps(self, other: Span<'_>) -> bool {
         self.contains(other.first()) || other.contains(self.first())
     }
 }
@@ -110,13 +110,13 @@ impl Keys {
         Keys { table, ..Keys::new(&self.scratch, Selection::Prefix(Vec::new()), true) }
     }
 
-    pub fn is_replayed(&self) -> bool {
+    pub(crate) fn is_replayed(&self) -> bool {
         self.is_replayed
     }
 
     /// Whether [`Keys::load`] keeps this key.
     #[inline]
-    pub fn needs(&self, key: &[u8]) -> bool {
+    pub(crate) fn needs(&self, key: &[u8]) -> bool {
         self.is_replayed || self.selection.span().contains(key)
     }
 
@@ -187,7 +187,11 @@ impl Keys {
     }
 
     /// Takes note of a request for a key whose value is unknown, and which therefore gets no record.
-    pub fn note_unknown(&mut self, key: &[u8], request: Undecided) -> Result<(), StoreError> {
+    pub(crate) fn note_unknown(
+        &mut self,
+        key: &[u8],
+        request: Undecided,
+    ) -> Result<(), StoreError> {
         let Some(changes) = &mut self.changes else { return Ok(()) };
         changes.note_record(
             key,
@@ -201,7 +205,7 @@ impl Keys {
     }
 
     /// Takes note that a holder may have ended which took its keys during a gap.
-    pub fn end_unknown_holder(&mut self) {
+    pub(crate) fn end_unknown_holder(&mut self) {
         self.gaps.now += 1;
         self.gaps.last_unknown_holder = self.gaps.now;
     }
@@ -300,7 +304,7 @@ impl Keys {
     }
 
     /// Deletes the keys in `span` if that `happens`. Returns whether a key was deleted.
-    pub fn delete(&mut self, span: Span<'_>, happens: Truth) -> Result<Truth, StoreError> {
+    pub(crate) fn delete(&mut self, span: Span<'_>, happens: Truth) -> Result<Truth, StoreError> {
         let (mut deleted, mut first) = (Truth::No, Some(span.first().to_vec()));
         while let Some(from) = first.take().filter(|_| happens != Truth::No) {
             let (mut part, mut part_bytes) = (Vec::new(), 0);
@@ -349,7 +353,11 @@ impl Keys {
     }
 
     /// Visits each key that `holder` holds or has held, and which `visit` may change.
-    pub fn each_held(&mut self, holder: &str, visit: &mut Change<'_>) -> Result<(), StoreError> {
+    pub(crate) fn each_held(
+        &mut self,
+        holder: &str,
+        visit: &mut Change<'_>,
+    ) -> Result<(), StoreError> {
         self.index_holders()?;
         let prefix = held_row(holder, &[]);
         let mut first = Some(prefix.clone());

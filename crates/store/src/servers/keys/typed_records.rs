@@ -18,7 +18,7 @@ const RECORD_BYTES_MAX: usize = 64 << 20;
 const HEADER_BYTES_MAX: usize = 256;
 
 /// One record.
-pub struct TypedRecord<'r> {
+pub(crate) struct TypedRecord<'r> {
     pub kind: u8,
     pub body: &'r [u8],
     /// The offset of `body` in the file.
@@ -40,7 +40,7 @@ fn read_more(
 }
 
 /// The encoded header; `None` if the file begins with no value in msgpack.
-pub fn header(file: &StateFile) -> Option<Vec<u8>> {
+pub(crate) fn header(file: &StateFile) -> Option<Vec<u8>> {
     let (source, mut bytes) = (Source::open(file.fs.as_ref(), &file.path).ok()?, Vec::new());
     read_more(&source, 0, HEADER_BYTES_MAX, &mut bytes).ok()?;
     Some(Input { rest: &bytes }.encoded_value()?.to_vec())
@@ -50,7 +50,7 @@ pub fn header(file: &StateFile) -> Option<Vec<u8>> {
 ///
 /// # Errors
 /// Those of the file and of `visit`, and `Stopped`.
-pub fn each(
+pub(crate) fn each(
     file: &StateFile,
     progress: &mut Progress<'_>,
     visit: &mut dyn FnMut(TypedRecord<'_>) -> Result<(), StoreError>,

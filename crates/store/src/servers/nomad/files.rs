@@ -10,7 +10,7 @@ use crate::api::place_of;
 use crate::servers::beside::{do_without, own_file, read, refused, unreadable};
 use crate::servers::{Commands, Recognised, is_uuid};
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Finding, Rule};
+use raftlog_model::{Code, Finding};
 use raftlog_vfs::Fs;
 
 /// The newest version of the protocol of hashicorp/raft.
@@ -59,7 +59,7 @@ pub(super) fn missing_id(
     let found =
         "node-id is missing, so Nomad generates a new id, which is not a member of the cluster";
     (is_missing && is_whole && has_ids)
-        .then(|| Finding::note(Rule::REFUSED_DATA, found).at(place_of(&file)))
+        .then(|| Finding::note(Code::REFUSED_DATA, found).at(place_of(&file)))
 }
 
 /// The error for a `raft/version` from which Nomad would have to downgrade. It ignores other contents.

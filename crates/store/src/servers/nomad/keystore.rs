@@ -18,7 +18,7 @@ use crate::servers::shapes::{text, value_at};
 use crate::servers::snapshots::Snapshots;
 use crate::servers::{Log, is_uuid};
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::parent_of;
 
 const FOLDER: &str = "keystore";
@@ -145,7 +145,7 @@ impl Keyring {
         }
         // An inactive key may no longer be in use.
         let severity = if is_alone && key.is_active { Severity::Error } else { Severity::Warning };
-        let finding = Finding::note(Rule::REFUSED_DATA, found).at(place_of(folder));
+        let finding = Finding::note(Code::REFUSED_DATA, found).at(place_of(folder));
         Some(finding.as_severity(severity).with_remedy(restore_key(id)))
     }
 }
@@ -168,7 +168,7 @@ fn restore_key(id: &str) -> Remedy {
 
 /// The effect of a finding of [`Keyring::missing`]; `None` for any other finding.
 pub(super) fn effect(case: Case<'_>) -> Option<Effect> {
-    let is_missing_key = case.finding.code == Rule::REFUSED_DATA && case.file_name() == FOLDER;
+    let is_missing_key = case.finding.code == Code::REFUSED_DATA && case.file_name() == FOLDER;
     is_missing_key.then(|| if case.finding.is_error() { Effect::Loses } else { Effect::Limited })
 }
 

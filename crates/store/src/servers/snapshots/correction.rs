@@ -15,7 +15,7 @@ use crate::servers::snapshots::{members, meta};
 use crate::servers::{Log, is_uuid};
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Finding, Findings, Rule, Server, Severity, Suffrage};
+use raftlog_model::{Code, Finding, Findings, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
 const CORRECT_META: &str = "correct-meta";
@@ -43,7 +43,7 @@ impl Snapshots {
     #[doc(hidden)]
     pub fn check_descriptions(&self, log: &Log, own_id: Option<&str>, findings: &mut Findings) {
         let is_explained =
-            |it: &Finding| it.code == Rule::DOUBTFUL_MEMBERS && it.severity > Severity::Info;
+            |it: &Finding| it.code == Code::DOUBTFUL_MEMBERS && it.severity > Severity::Info;
         self.share_correction(log, findings);
         self.check_unreadable(log, findings);
         for snapshot in &self.list {
@@ -80,10 +80,10 @@ impl Snapshots {
             || Some(right.index) > log.state.snapshot_id().map(|it| it.index);
         let is_misplaced = is_refused || (found.term, found.index) != (right.term, right.index);
         let follows = |it: &Finding| match it.code {
-            Rule::TERM_MISMATCH | Rule::GAP_AFTER_SNAPSHOT | Rule::LOW_TERM | Rule::HOLE => {
+            Code::TERM_MISMATCH | Code::GAP_AFTER_SNAPSHOT | Code::LOW_TERM | Code::HOLE => {
                 is_misplaced
             }
-            Rule::DOUBTFUL_MEMBERS => it.file().is_none() && found.servers != right.servers,
+            Code::DOUBTFUL_MEMBERS => it.file().is_none() && found.servers != right.servers,
             _ => false,
         };
         findings.update(|it| {
@@ -165,7 +165,7 @@ impl Correction {
                  at entry {} of term {}",
                 found.index, found.term, right.index, right.term
             );
-            let mut finding = Finding::note(Rule::BROKEN_SNAPSHOT, words);
+            let mut finding = Finding::note(Code::BROKEN_SNAPSHOT, words);
             finding.index = (is_needed && found.index != right.index).then_some(right.index);
             return finding;
         }
@@ -183,7 +183,7 @@ impl Correction {
                 found.size_bytes, right.size_bytes
             )
         };
-        Finding::note(Rule::BROKEN_SNAPSHOT, words).as_severity(Severity::Warning)
+        Finding::note(Code::BROKEN_SNAPSHOT, words).as_severity(Severity::Warning)
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::api::{Level, StoreError};
 use crate::servers::snapshots::Snapshot;
 use crate::servers::snapshots::state::CheckResult;
-use raftlog_model::{FaultKind, Finding, LogId, LogIndex, Place, Rule, Severity, Term};
+use raftlog_model::{Code, FaultKind, Finding, LogId, LogIndex, Place, Severity, Term};
 use raftlog_vfs::Fs;
 
 pub use crate::containers::etcd_snap::*;
@@ -50,7 +50,7 @@ pub(super) fn id_in_name(path: &Path) -> Option<LogId> {
 fn fault(file: &SnapFile, kind: FaultKind, severity: Severity) -> Finding {
     let place = Arc::from(file.path.as_path());
     let place = Place { file: place, offset_bytes: 0, len_bytes: file.size_bytes };
-    Finding::new(Rule::BROKEN_SNAPSHOT, kind).at(place).as_severity(severity)
+    Finding::new(Code::BROKEN_SNAPSHOT, kind).at(place).as_severity(severity)
 }
 
 impl SnapFile {

@@ -9,7 +9,7 @@ use crate::servers::snapshots::{
     DIR, JSON_BYTES_MAX, META, STATE, Snapshots, UNFINISHED_SUFFIX, VerifyMethod, is_directory,
     meta, rqlite,
 };
-use raftlog_model::{FaultKind, Finding, Order, Rule, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 impl Snapshots {
@@ -52,12 +52,12 @@ impl Snapshots {
     fn add_folder(&mut self, folder: &Path, is_alone: bool) -> Result<(), StoreError> {
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
         let broken = |found: String| {
-            Finding::new(Rule::BROKEN_SNAPSHOT, FaultKind::Note { found }).at(place_of(folder))
+            Finding::new(Code::BROKEN_SNAPSHOT, FaultKind::Note { found }).at(place_of(folder))
         };
         if name.ends_with(UNFINISHED_SUFFIX) {
             let found = format!("{name} is a snapshot that was never finished; servers ignore it");
             let severity = if is_alone { Severity::Warning } else { Severity::Info };
-            let finding = Finding::note(Rule::STRAY_FILES, found).at(place_of(folder));
+            let finding = Finding::note(Code::STRAY_FILES, found).at(place_of(folder));
             self.faults.push(finding.as_severity(severity));
             return Ok(());
         }
@@ -75,7 +75,7 @@ impl Snapshots {
         if meta.id != name {
             let found =
                 format!("a server finds this snapshot only in a directory named {}", meta.id);
-            let finding = Finding::note(Rule::STRAY_FILES, found).at(place_of(folder));
+            let finding = Finding::note(Code::STRAY_FILES, found).at(place_of(folder));
             self.faults.push(finding.as_severity(Severity::Info));
         }
         let mut snapshot = super::described(folder, meta, bytes.len());
@@ -107,7 +107,7 @@ fn is_snapshot(fs: &Arc<dyn Fs>, folder: &Path) -> bool {
 /// The snapshots in `dir`. None if it holds anything else, because it may be a node that has lost its log.
 fn folders_in(fs: &Arc<dyn Fs>, dir: &Path) -> Vec<PathBuf> {
     let mut names = fs.list(dir).unwrap_or_default();
-    names.order();
+    names.sort();
     let count = names.len();
     names.retain(|name| is_snapshot(fs, name));
     if names.len() == count || dir.ends_with(DIR) { names } else { Vec::new() }

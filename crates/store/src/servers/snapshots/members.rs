@@ -9,7 +9,7 @@ use crate::servers::node_id::differ_in_one_byte;
 use crate::servers::snapshots::procedures::write_peers;
 use crate::servers::snapshots::{Snapshot, Snapshots};
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{Finding, Rule, Server, Severity, Suffrage};
+use raftlog_model::{Code, Finding, Server, Severity, Suffrage};
 
 /// Whether the server starts from `snapshot`.
 pub(super) fn is_used(snapshot: &Snapshot, log: &Log) -> bool {
@@ -43,7 +43,7 @@ pub(super) fn changed(file: &str, right: &[Server]) -> Finding {
         _ => ("this node may never be elected", Severity::Warning),
     };
     let found = format!("the membership in {file} is damaged, so {effect}");
-    Finding::note(Rule::DOUBTFUL_MEMBERS, found).as_severity(severity)
+    Finding::note(Code::DOUBTFUL_MEMBERS, found).as_severity(severity)
 }
 
 /// The finding for a `vault.db` that has lost its members, or the vote or the id of the only one.
@@ -89,7 +89,7 @@ pub(super) fn disputed(
              elected only with the second id",
                 logged.id, stored.id, snapshot.id
             );
-            Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place_of(&all.path_of(snapshot)))
+            Finding::note(Code::DOUBTFUL_MEMBERS, found).at(place_of(&all.path_of(snapshot)))
         },
     )
 }

@@ -40,7 +40,6 @@ use std::sync::Arc;
 
 use crate::api::leftover;
 use crate::api::{Format, Level, StoreError, io_error};
-pub use crate::compat::snapshots::*;
 use crate::formats::etcd_wal::{SNAP_DIR, reads_snap_files, snap_dir};
 use crate::io::files::bytes_at;
 use crate::io::window::Source;
@@ -58,8 +57,8 @@ pub use procedures::ends_mix_up;
 pub(crate) use procedures::start_on_damaged_state;
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
-    FaultKind, Finding, LogId, LogIndex, LogState, Order, Place, Rule, Server, Severity,
-    SharedBytes, SnapshotNote, Term,
+    Code, FaultKind, Finding, LogId, LogIndex, LogState, Place, Server, Severity, SharedBytes,
+    SnapshotNote, Term,
 };
 use raftlog_vfs::has_file_system_name;
 use raftlog_vfs::{FileKind, Fs, parent_of};
@@ -130,7 +129,7 @@ impl VerifyMethod {
 
 impl Snapshot {
     /// Converts the snapshot to the form that [`LogState`] stores.
-    pub fn note(&self) -> SnapshotNote {
+    pub(crate) fn note(&self) -> SnapshotNote {
         SnapshotNote {
             index: self.index,
             term: self.term,
@@ -160,7 +159,6 @@ pub struct Snapshots {
     other_logs: Vec<PathBuf>,
     /// Whether they were named by their own path, so that nothing is known about a start.
     is_without_node: bool,
-    pub(crate) views: Views,
 }
 
 /// The result of checking the snapshots.
@@ -263,7 +261,7 @@ impl Snapshots {
         let mut found = Snapshots { recovery, other_logs, ..Snapshots::empty(fs, dir, in_view) };
         match vault {
             Some(Ok(snapshot)) => found.list.push(snapshot),
-            Some(Err(fault)) => found.faults.push((*fault).into()),
+            Some(Err(fault)) => found.faults.push(*fault),
             None if is_directory(found.fs.as_ref(), &found.dir)? => found.read_snapshots()?,
             None => {}
         }
@@ -294,7 +292,7 @@ impl Snapshots {
         let mut found = Snapshots::empty(fs, parent_of(path).to_owned(), true);
         match state {
             Ok(snapshot) => found.list.push(snapshot),
-            Err(fault) => found.faults.push((*fault).into()),
+            Err(fault) => found.faults.push(*fault),
         }
         Ok(Some(found))
     }
@@ -311,7 +309,6 @@ impl Snapshots {
             first_log_index: None,
             other_logs: Vec::new(),
             is_without_node: false,
-            views: Views::default(),
         }
     }
 
@@ -333,7 +330,7 @@ impl Snapshots {
             false => Severity::Warning,
         };
         let (mut list, faults) = etcd::snapshots(fs.as_ref(), &dir, severity)?;
-        list.order_by_key(|one| std::cmp::Reverse((one.term, one.index)));
+        list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
         Ok(Some(Snapshots { list, faults, ..Snapshots::empty(fs, dir, true) }))
     }
 
@@ -363,15 +360,15 @@ impl Snapshots {
                 verify_method: None,
             });
         }
-        list.order_by_key(|one| std::cmp::Reverse((one.term, one.index)));
+        list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
         list.truncate(SNAPSHOTS_MAX);
         Ok((!list.is_empty()).then(|| Snapshots { list, ..Snapshots::empty(fs, dir, false) }))
     }
 
     /// Removes the snapshots for which the log has no marker, and adds a fault for each. `known`
     /// says whether the log has a marker with a snapshot's index and term.
-    pub fn retain_known(&mut self, known: impl Fn(LogId) -> bool) {
-        for fault in self.faults.iter_mut().filter(|fault| fault.code == Rule::BROKEN_SNAPSHOT) {
+    pub(crate) fn retain_known(&mut self, known: impl Fn(LogId) -> bool) {
+        for fault in self.faults.iter_mut().filter(|fault| fault.code == Code::BROKEN_SNAPSHOT) {
             let id = fault.place.as_ref().and_then(|place| etcd::id_in_name(&place.file));
             if id.is_some_and(|id| !known(id)) {
                 let found = format!(
@@ -504,7 +501,7 @@ impl Snapshots {
         let first = self.list.first().and_then(|first| first.verify_method.as_ref());
         let is_hashicorp = matches!(first, Some(VerifyMethod::State(_)));
         // R109 is the code for damaged snapshots.
-        let broken = checked.findings.iter_mut().find(|fault| fault.code == Rule::BROKEN_SNAPSHOT);
+        let broken = checked.findings.iter_mut().find(|fault| fault.code == Code::BROKEN_SNAPSHOT);
         // If no snapshot is valid, add advice to the first fault, unless a fault already suggests a
         // command that restores a snapshot. A correction keeps its remedy, and gets only the words.
         let broken = broken.filter(|it| !suggests_fix || it.remedy().is_some_and(corrects_state));
@@ -628,7 +625,7 @@ impl Snapshots {
                 meta.id
             );
             let remedy = Remedy::MoveAway(Obstacle::SnapshotCopy, vec![path.to_owned()]);
-            let fault = Finding::note(Rule::STRAY_FILES, found).at(place).with_remedy(remedy);
+            let fault = Finding::note(Code::STRAY_FILES, found).at(place).with_remedy(remedy);
             return Ok(Err(Box::new(fault)));
         }
         Ok(Ok(described(path, meta, bytes.len())))
@@ -660,7 +657,7 @@ fn described(path: &Path, meta: Meta, meta_bytes: usize) -> Snapshot {
                 found: meta.id.clone(),
             },
         };
-        let fault = Finding::new(Rule::BROKEN_SNAPSHOT, kind).at(place.clone());
+        let fault = Finding::new(Code::BROKEN_SNAPSHOT, kind).at(place.clone());
         let back =
             Remedy::Rearrange(Disorder::Renamed, vec![FileChange::Move(path.into(), original)]);
         let fault = Some(fault.with_remedy(id_is_file_name.then_some(back)));
@@ -742,7 +739,7 @@ fn is_absent(error: &io::Error) -> bool {
 /// The fault for a file or directory that servers ignore (R117).
 fn ignored_path_fault(path: &Path, what: &str) -> Finding {
     let found = format!("{}: {what}; servers ignore it", path.display());
-    Finding::note(Rule::STRAY_FILES, found).at(Place {
+    Finding::note(Code::STRAY_FILES, found).at(Place {
         file: Arc::from(path),
         offset_bytes: 0,
         len_bytes: 0,

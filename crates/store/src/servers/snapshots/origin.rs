@@ -13,24 +13,24 @@ use crate::servers::snapshots::{
     meta, vault,
 };
 use crate::servers::{Log, Membership, Recognised};
-use raftlog_model::{EntryKind, Finding, Findings, LogIndex, Rule, Server, Severity};
+use raftlog_model::{Code, EntryKind, Finding, Findings, LogIndex, Server, Severity};
 use raftlog_vfs::parent_of;
 
 /// Members are compared in pairs, and a cluster has a handful.
 const MEMBERS_MAX: usize = 256;
 /// What else a mix-up causes. Their usual remedies would build on the wrong file.
-const FOLLOW: [Rule; 6] = [
-    Rule::HOLE,
-    Rule::LOW_TERM,
-    Rule::GAP_AFTER_SNAPSHOT,
-    Rule::TERM_MISMATCH,
-    Rule::DOUBTFUL_MEMBERS,
-    Rule::CHANGED_VALUE,
+const FOLLOW: [Code; 6] = [
+    Code::HOLE,
+    Code::LOW_TERM,
+    Code::GAP_AFTER_SNAPSHOT,
+    Code::TERM_MISMATCH,
+    Code::DOUBTFUL_MEMBERS,
+    Code::CHANGED_VALUE,
 ];
 
 /// Whether `finding` says that log and snapshot come from two clusters.
 pub(in crate::servers) fn is_mix_up(finding: &Finding) -> bool {
-    finding.code == Rule::TERM_MISMATCH
+    finding.code == Code::TERM_MISMATCH
         && finding.index.is_none()
         && finding.remedy().is_some_and(ends_mix_up)
 }
@@ -109,7 +109,7 @@ impl Snapshots {
             ids(&snapshot.servers),
             snapshot.membership_index
         );
-        Some(Finding::note(Rule::TERM_MISMATCH, found).at(place_of(&file)).with_remedy(remedy))
+        Some(Finding::note(Code::TERM_MISMATCH, found).at(place_of(&file)).with_remedy(remedy))
     }
 
     /// Whether every snapshot beyond the entry `last` is known to have none of the `own` members. One that

@@ -24,7 +24,7 @@ use crate::servers::snapshots::{JSON_BYTES_MAX, is_absent};
 use crate::servers::{Owner, UNKNOWN_PROGRAM};
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
-use raftlog_model::{Finding, Place, Rule, Server, Severity, Suffrage};
+use raftlog_model::{Code, Finding, Place, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
 const PEERS: &str = "peers.json";
@@ -111,7 +111,7 @@ pub(super) fn pending_recovery(
         Some(_) => found,
         None => format!("if this application reads peers.json at all, {found}"),
     };
-    let fault = Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place).as_severity(severity);
+    let fault = Finding::note(Code::DOUBTFUL_MEMBERS, found).at(place).as_severity(severity);
     let remedy = (is_refused && known.is_some()).then(|| rewrite_or_move(&raft.join(PEERS)));
     Ok(Some(Recovery { fault: fault.with_remedy(remedy), servers, is_refused }))
 }
@@ -140,7 +140,7 @@ fn misplaced(fs: &dyn Fs, raft: &Path, server: Owner) -> Option<Recovery> {
     let found =
         format!("{name} does not read this peers.json: it looks only in {}", raft.display());
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
-    let fault = Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place);
+    let fault = Finding::note(Code::DOUBTFUL_MEMBERS, found).at(place);
     Some(Recovery { fault, servers: Vec::new(), is_refused: false })
 }
 
@@ -257,7 +257,7 @@ fn server(value: Value) -> Result<Server, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::servers::Product;
+    use crate::servers::Owner;
 
     /// The rules of a server that accepts every valid file.
     const LENIENT: PeersFile =
@@ -293,16 +293,13 @@ mod tests {
 
     #[test]
     fn each_server_has_its_own_rules() {
-        let rules = |product: Product| product.server().peers.expect("rules");
+        let rules = |id| Owner::with_id(id).expect("a server").files.peers.expect("rules");
         let addresses = br#"["10.0.0.1:8300"]"#;
-        assert!(
-            read(addresses, &rules(Product::Dkron))
-                .is_err_and(|why| why.contains("only addresses"))
-        );
+        assert!(read(addresses, &rules("dkron")).is_err_and(|why| why.contains("only addresses")));
         let nonvoter =
             br#"[{"id":"a","address":"x:1"},{"id":"b","address":"x:2","non_voter":true}]"#;
-        assert!(read(nonvoter, &rules(Product::Consul)).is_ok());
-        let of_vault = read(nonvoter, &rules(Product::Vault));
+        assert!(read(nonvoter, &rules("consul")).is_ok());
+        let of_vault = read(nonvoter, &rules("vault"));
         assert!(of_vault.is_err_and(|why| why.contains("Enterprise")));
     }
 }

@@ -15,7 +15,7 @@ use crate::servers::snapshots::state::{CheckResult, PIECE_BYTES};
 use crate::servers::snapshots::{JSON_BYTES_MAX, META, Snapshots, VerifyMethod};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{FaultKind, Finding, Rule, Severity};
+use raftlog_model::{Code, FaultKind, Finding, Severity};
 use raftlog_vfs::{Fs, OpenMode, parent_of};
 
 /// The folder of snapshots from rqlite 10 on.
@@ -176,5 +176,5 @@ fn broken(fs: &dyn Fs, file: &Path, facts: FaultKind) -> Finding {
     let has_database =
         folder.is_some_and(|it| fs.metadata(&it.with_file_name(LIVE_DATABASE)).is_ok());
     let remedy = if has_database { copy_database() } else { Remedy::Rejoin(Rejoin::default()) };
-    Finding::new(Rule::BROKEN_SNAPSHOT, facts).at(place_of(file)).with_remedy(remedy)
+    Finding::new(Code::BROKEN_SNAPSHOT, facts).at(place_of(file)).with_remedy(remedy)
 }

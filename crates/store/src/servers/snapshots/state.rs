@@ -11,7 +11,7 @@ use crate::servers::snapshots::is_absent;
 use crate::servers::snapshots::wrong_byte::{WrongByte, is_one_digit};
 use raftlog_model::bytes::Crc64;
 use raftlog_model::remedy::{Disorder, FileChange, Remedy};
-use raftlog_model::{FaultKind, Finding, Place, Rule};
+use raftlog_model::{Code, FaultKind, Finding, Place};
 use raftlog_vfs::{Fs, OpenMode};
 
 /// How many bytes are read at once.
@@ -86,7 +86,7 @@ impl StateDescription {
         let size_bytes = file.size().map_err(io_error("access", path))?;
         let Some(expected) = self.crc else {
             let found = format!("snapshot {} has no checksum in its meta.json", self.id);
-            let fault = Some(Finding::note(Rule::BROKEN_SNAPSHOT, found).at(self.meta.clone()));
+            let fault = Some(Finding::note(Code::BROKEN_SNAPSHOT, found).at(self.meta.clone()));
             return Ok(CheckResult { fault, ..CheckResult::default() });
         };
         // A start ignores the size. Only the checksum shows which of the two files has changed.
@@ -144,7 +144,7 @@ impl StateDescription {
     /// The fault for a damaged state.
     fn fault(&self, kind: FaultKind) -> Finding {
         let file = Arc::from(self.path.as_path());
-        Finding::new(Rule::BROKEN_SNAPSHOT, kind).at(Place {
+        Finding::new(Code::BROKEN_SNAPSHOT, kind).at(Place {
             file,
             offset_bytes: 0,
             len_bytes: self.size_bytes,

@@ -2,8 +2,7 @@
 
 use super::*;
 use crate::api::Format;
-use crate::servers::Layout;
-use crate::servers::{Description, Product};
+use crate::servers::{Owner, Ownership, Recognised};
 use raftlog_model::Code;
 use raftlog_model::Severity;
 use raftlog_model::bytes::Crc64;
@@ -40,27 +39,32 @@ impl TestDirectory {
         dir
     }
 
-    fn beside(&self, product: Option<Product>) -> Option<Snapshots> {
+    fn beside(&self, product: Option<&str>) -> Option<Snapshots> {
         let fs: Arc<dyn Fs> = Arc::new(OsFs);
-        let description = Description {
-            layout: product.map(|product| Layout { product, node: None }),
+        let description = Recognised {
+            ownership: product.and_then(Owner::with_id).map(|server| Ownership {
+                server,
+                node: None,
+                address: None,
+                evidence: "",
+            }),
             data_dir: Some(self.dir.path().to_owned()),
-            ..Description::of(&self.dir.path().join("raft.db"), Format::BoltDb)
+            ..Recognised::of(&self.dir.path().join("raft.db"), Format::BoltDb)
         };
-        Snapshots::beside(&fs, &description).expect("readable")
+        Snapshots::of(&fs, &description).expect("readable")
     }
 
-    fn check(&self, level: Level) -> Checked {
+    fn check(&self, level: Level) -> Proven {
         let snapshots = self.beside(None).expect("in view");
-        snapshots.check(level, &mut |_| ControlFlow::Continue(())).expect("readable")
+        snapshots.prove(level, &mut |_| ControlFlow::Continue(())).expect("readable")
     }
 }
 
-fn codes(checked: &Checked) -> Vec<(Code, Severity)> {
-    checked.faults.iter().map(|fault| (fault.code, fault.severity)).collect()
+fn codes(checked: &Proven) -> Vec<(Code, Severity)> {
+    checked.findings.iter().map(|fault| (fault.code, fault.severity)).collect()
 }
 
-fn newest_id(checked: &Checked) -> Option<&str> {
+fn newest_id(checked: &Proven) -> Option<&str> {
     checked.newest.as_ref().map(|newest| newest.id.as_str())
 }
 
@@ -160,8 +164,8 @@ fn a_large_state_is_checked_in_pieces_and_the_check_can_be_stopped() {
         calls += 1;
         ControlFlow::Break(())
     };
-    let stopped = snapshots.check(Level::Full, &mut stop).expect("readable");
-    assert_eq!((calls, stopped.newest.is_none(), stopped.faults.len()), (1, true, 0));
+    let stopped = snapshots.prove(Level::Full, &mut stop).expect("readable");
+    assert_eq!((calls, stopped.newest.is_none(), stopped.findings.len()), (1, true, 0));
 }
 
 #[test]
@@ -215,21 +219,21 @@ fn a_pending_peers_json_is_reported() {
     let peers = directory.dir.path().join("peers.json");
     let fault_of = |product| {
         let snapshots = directory.beside(product).expect("in view");
-        let checked = snapshots.check(Level::Full, &mut |_| ControlFlow::Continue(()));
-        let fault = checked.expect("readable").faults.pop().expect("a fault");
-        (fault.code, fault.severity, fault.kind.to_string())
+        let checked = snapshots.prove(Level::Full, &mut |_| ControlFlow::Continue(()));
+        let fault: Finding = checked.expect("readable").findings.pop().expect("a fault");
+        (fault.code, fault.severity, fault.without_remedy().facts.to_string())
     };
     std::fs::write(&peers, r#"[{"id":"n1","address":"127.0.0.1:8300"}]"#).expect("file");
-    let (code, severity, message) = fault_of(Some(Product::Dkron));
+    let (code, severity, message) = fault_of(Some("dkron"));
     assert_eq!((code, severity), PEERS_USED);
     assert!(
         message.contains("takes its membership from peers.json (servers: 1, voters: 1)"),
         "{message}"
     );
-    let (_, _, message) = fault_of(Some(Product::Nomad));
+    let (_, _, message) = fault_of(Some("nomad"));
     assert!(message.contains("deletes peers.json without reading it"), "{message}");
     std::fs::write(directory.dir.path().join("peers.info"), "x").expect("file");
-    let (_, _, message) = fault_of(Some(Product::Nomad));
+    let (_, _, message) = fault_of(Some("nomad"));
     assert!(message.contains("takes its membership"), "{message}");
     std::fs::write(&peers, "[]").expect("file");
     let (_, severity, message) = fault_of(None);

@@ -9,7 +9,7 @@ use crate::servers::snapshots::state::PIECE_BYTES;
 use crate::servers::snapshots::{META, Meta, STATE, Snapshots, meta};
 use raftlog_model::bytes::Crc64;
 use raftlog_model::remedy::Precaution;
-use raftlog_model::{Finding, Findings, Rule, Severity, Suffrage};
+use raftlog_model::{Code, Finding, Findings, Severity, Suffrage};
 use raftlog_vfs::{Fs, OpenMode};
 
 /// The time of a search grows with the square of the length. This is enough for a dozen members.
@@ -33,7 +33,7 @@ impl Snapshots {
         let size_bytes = self.fs.metadata(&folder.join(STATE)).ok()?.size_bytes;
         let remedy = self.corrected(&folder, size_bytes).map(|it| rewrite(&folder.join(META), &it));
         let follows = |it: &Finding| {
-            it.is_error() && matches!(it.code, Rule::GAP_AFTER_SNAPSHOT | Rule::HOLE)
+            it.is_error() && matches!(it.code, Code::GAP_AFTER_SNAPSHOT | Code::HOLE)
         };
         let is_missed = size_bytes > 0 && findings.iter().any(follows);
         findings.update(|it| {
@@ -51,7 +51,7 @@ impl Snapshots {
 
     /// The folder of the snapshot that `finding` calls ignored.
     fn ignored_folder<'f>(&self, finding: &'f Finding) -> Option<&'f Path> {
-        let is_ignored = finding.code == Rule::STRAY_FILES
+        let is_ignored = finding.code == Code::STRAY_FILES
             && finding.severity > Severity::Info
             && finding.advice.is_none();
         let mut folders = finding.file().filter(|_| is_ignored)?.ancestors().take(2);

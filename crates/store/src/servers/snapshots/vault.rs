@@ -11,7 +11,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Level, StoreError, fault_with_message, io_error, place_of};
+use crate::api::{Level, StoreError, io_error, place_of};
 use crate::containers::bolt::{
     Leaf, Metas, Pages, Root, Visit, Walk, buckets, read_metas, stops_opening, survey,
     truncation_fault,
@@ -23,9 +23,7 @@ use crate::servers::snapshots::procedures::write_peers;
 use crate::servers::snapshots::state::CheckResult;
 use crate::servers::snapshots::{Snapshot, Snapshots, VerifyMethod, is_absent, members};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::{
-    Code, Fault, FaultKind, Finding, LogIndex, Place, Server, Severity, Suffrage, Term,
-};
+use raftlog_model::{Code, FaultKind, Finding, LogIndex, Place, Server, Severity, Suffrage, Term};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// The name of the state file in the data directory.
@@ -51,7 +49,7 @@ const PART_OF_STATE: &str = "a part of the server's state";
 pub(crate) fn snapshot(
     fs: &dyn Fs,
     data_dir: &Path,
-) -> Result<Option<Result<Snapshot, Box<Fault>>>, StoreError> {
+) -> Result<Option<Result<Snapshot, Box<Finding>>>, StoreError> {
     snapshot_in(fs, data_dir.join(STATE))
 }
 
@@ -59,7 +57,7 @@ pub(crate) fn snapshot(
 pub(super) fn snapshot_in(
     fs: &dyn Fs,
     path: PathBuf,
-) -> Result<Option<Result<Snapshot, Box<Fault>>>, StoreError> {
+) -> Result<Option<Result<Snapshot, Box<Finding>>>, StoreError> {
     let size_bytes = match fs.metadata(&path) {
         // Only a file can hold the state. The server treats an empty file like a missing one, and
         // creates its state in it.
@@ -69,8 +67,9 @@ pub(super) fn snapshot_in(
         Err(error) => return Err(io_error("access", &path)(error)),
     };
     let read = open(fs, &path).and_then(|(pages, metas)| {
-        let is_refused =
-            |it: &Fault| it.code == Code::BROKEN_SNAPSHOT || stops_opening(&pages, &metas.used, it);
+        let is_refused = |it: &Finding| {
+            it.code == Code::BROKEN_SNAPSHOT || stops_opening(&pages, &metas.used, it)
+        };
         applied_snapshot(&pages, Root::Page(metas.used.root))
             .map_err(|error| as_unreadable(&path, error, is_refused))
     });
@@ -125,7 +124,7 @@ pub(super) fn check(
         if let Some(n) = leaf.first_gap.filter(|_| gap.is_none()) {
             let found = format!("a page has an unexpected gap before element {n}");
             let place = pages.place(leaf.offset_bytes, leaf.used_bytes());
-            gap = Some(fault_with_message(Code::DAMAGED_DATABASE, found).at(place));
+            gap = Some(Finding::note(Code::DAMAGED_DATABASE, found).at(place));
         }
     };
     let Some(found) = survey(&pages, &metas.used, &mut note_gap, progress)? else {
@@ -134,7 +133,7 @@ pub(super) fn check(
     let refused = found.faults.iter().find(|it| stops_opening(&pages, &metas.used, it));
     let error = found.faults.iter().find(|it| it.severity == Severity::Error);
     let fault = refused.or(error).or(gap.as_ref());
-    let fault = fault.map(|fault| unreadable(path, fault, refused.is_some()).into());
+    let fault = fault.map(|fault| unreadable(path, fault, refused.is_some()));
     Ok(CheckResult { read_bytes: found.used_bytes, fault, ..CheckResult::default() })
 }
 
@@ -161,14 +160,14 @@ pub(crate) fn may_be_overlooked(finding: &Finding) -> bool {
 
 /// Wraps a BoltDB `fault` in the fault for a damaged snapshot (R109). It `is_refused` if no release of
 /// the server can start with it.
-fn unreadable(path: &Path, fault: &Fault, is_refused: bool) -> Fault {
+fn unreadable(path: &Path, fault: &Finding, is_refused: bool) -> Finding {
     let wrapped = if is_refused {
         let found = format!("the server's state cannot be read: {fault}");
-        fault_with_message(Code::BROKEN_SNAPSHOT, found)
+        Finding::note(Code::BROKEN_SNAPSHOT, found)
     } else {
-        let expected = fault.kind.expected().unwrap_or_else(|| "an intact page".to_owned());
+        let expected = fault.facts.expected().unwrap_or_else(|| "an intact page".to_owned());
         let kind = FaultKind::field(PART_OF_STATE, expected, format!("unreadable: {fault}"));
-        Fault::new(Code::BROKEN_SNAPSHOT, kind)
+        Finding::new(Code::BROKEN_SNAPSHOT, kind)
     };
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
     wrapped.at(fault.place.clone().unwrap_or(place))
@@ -177,7 +176,7 @@ fn unreadable(path: &Path, fault: &Fault, is_refused: bool) -> Fault {
 fn as_unreadable(
     path: &Path,
     error: StoreError,
-    is_refused: impl Fn(&Fault) -> bool,
+    is_refused: impl Fn(&Finding) -> bool,
 ) -> StoreError {
     match error {
         StoreError::Fault(fault) => unreadable(path, &fault, is_refused(&fault)).into(),
@@ -221,7 +220,7 @@ fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, Store
     // The server would make an empty one, and so have no keys.
     if lacks_data {
         let kind = FaultKind::Missing { what: "bucket", name: DATA.escape_ascii().to_string() };
-        return Err(Fault::new(Code::BROKEN_SNAPSHOT, kind).into());
+        return Err(Finding::new(Code::BROKEN_SNAPSHOT, kind).into());
     }
     let invalid = |what: &'static str| {
         let kind = FaultKind::Field {
@@ -230,7 +229,7 @@ fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, Store
             found: "unreadable".to_owned(),
         };
         StoreError::from(
-            Fault::new(Code::BROKEN_SNAPSHOT, kind).at(pages.place(0, pages.size_bytes())),
+            Finding::new(Code::BROKEN_SNAPSHOT, kind).at(pages.place(0, pages.size_bytes())),
         )
     };
     let (index, term) = index_and_term(&indexes).ok_or_else(|| invalid("latest_indexes"))?;

@@ -15,7 +15,7 @@ use crate::servers::snapshots::procedures::{CORRECT_CHECKSUM, CORRECT_STATE, cor
 use crate::servers::snapshots::state::PIECE_BYTES;
 use crate::servers::snapshots::{STATE, Snapshots};
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Finding, Findings, Rule};
+use raftlog_model::{Code, Finding, Findings};
 
 /// That of CRC-64/XZ, reflected.
 const POLYNOMIAL: u64 = 0xc96c_5795_d787_0f42;
@@ -100,8 +100,8 @@ impl Snapshots {
             Some((snapshot.index, remedy.clone()))
         })?;
         let follows = |it: &Finding| match it.code {
-            Rule::GAP_AFTER_SNAPSHOT => true,
-            Rule::HOLE => {
+            Code::GAP_AFTER_SNAPSHOT => true,
+            Code::HOLE => {
                 log.holes.iter().any(|hole| hole.last().next() == it.index && hole.first() <= last)
             }
             _ => false,

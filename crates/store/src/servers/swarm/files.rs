@@ -18,7 +18,7 @@ use crate::servers::{Commands, Recognised};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
-use raftlog_model::{Finding, Rule};
+use raftlog_model::{Code, Finding};
 use raftlog_vfs::Fs;
 
 pub(super) const CERTIFICATES: &str = "certificates";
@@ -159,7 +159,7 @@ pub(super) fn keys(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) ->
     let Some(entry) = entry.filter(|_| keys.iter().all(|it| it.algorithm == Record::PLAIN)) else {
         let found = "the swarm is locked, or uses FIPS, so raftlog cannot test whether the key \
             decrypts the log";
-        return Some(Finding::note(Rule::UNCHECKED, found).at(place_of(&top.join(KEY))));
+        return Some(Finding::note(Code::UNCHECKED, found).at(place_of(&top.join(KEY))));
     };
     let found = "this key does not decrypt the log: the key or the log is from another manager, \
         or from a different time";
@@ -169,7 +169,7 @@ pub(super) fn keys(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) ->
 
 /// Whether a finding says that the key was not tried.
 pub(super) fn is_untried_key(finding: &Finding) -> bool {
-    finding.code == Rule::UNCHECKED && finding.file().is_some_and(|file| file.ends_with(KEY))
+    finding.code == Code::UNCHECKED && finding.file().is_some_and(|file| file.ends_with(KEY))
 }
 
 /// Whether the files beside the log were looked at.

@@ -18,7 +18,7 @@ use crate::servers::questions::{
 use crate::servers::releases::LogStore;
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Recovers};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
-use raftlog_model::{Finding, Rule};
+use raftlog_model::{Code, Finding};
 use raftlog_vfs::Fs;
 
 const LOG: Spot = Spot::of(Format::EtcdWal, "wal-v3-encrypted");
@@ -120,24 +120,24 @@ fn evidence(fs: &dyn Fs, raft: &Path) -> Evidence {
 
 fn effect(case: Case<'_>) -> Effect {
     match case.code() {
-        (Rule::DAMAGED_DATABASE, true) if case.file_name() == LOG.path => Effect::Loses,
-        (Rule::REFUSED_DATA | Rule::DAMAGE | Rule::MISSING_FILES, true) => Effect::Fails,
-        (Rule::HOLE | Rule::COMMIT_BEYOND_LOG | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
+        (Code::DAMAGED_DATABASE, true) if case.file_name() == LOG.path => Effect::Loses,
+        (Code::REFUSED_DATA | Code::DAMAGE | Code::MISSING_FILES, true) => Effect::Fails,
+        (Code::HOLE | Code::COMMIT_BEYOND_LOG | Code::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
         // It sets the file aside. If it needs the file, entries are missing too.
-        (Rule::BROKEN_SNAPSHOT, _)
+        (Code::BROKEN_SNAPSHOT, _)
             if !case.lacks_entries && case.file_name().ends_with(".snap") =>
         {
             Effect::Harmless
         }
-        (Rule::TORN_WRITE, false) if is_cut_segment(case.finding) => Effect::Unknown,
-        (Rule::TORN_WRITE, false) => Effect::Torn,
+        (Code::TORN_WRITE, false) if is_cut_segment(case.finding) => Effect::Unknown,
+        (Code::TORN_WRITE, false) => Effect::Torn,
         _ => case.effect_of_leftover(),
     }
 }
 
 fn missing_log(log: &Path) -> Finding {
     let harm = "it would ignore the snapshots, and create an empty swarm";
-    Finding::expecting(Rule::DAMAGED_DATABASE, "the log is missing", "a Raft log", None)
+    Finding::expecting(Code::DAMAGED_DATABASE, "the log is missing", "a Raft log", None)
         .with_precaution(Precaution::StayStopped { server: "Docker", harm })
         .at(place_of(log))
         .with_remedy(rejoin())
@@ -154,11 +154,10 @@ pub(crate) fn rejoin() -> Remedy {
          change since that backup",
         "On the restored manager, run `docker swarm init --force-new-cluster`",
     ];
-    Procedure::sentences("rejoin-swarm", Loss::OwnCopyOrLaterWrites, sentences)
-        .released_as(Remedy::RejoinSwarm)
+    Procedure::sentences("rejoin-swarm", Loss::OwnCopyOrLaterWrites, sentences).into()
 }
 
 fn encryption(_: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
     let message = "in a log of Docker Swarm, payloads and members are encrypted.\nraftlog checks their checksums, but cannot show them";
-    Some(Finding::note(Rule::UNCHECKED, message).at(place_of(&node.store)))
+    Some(Finding::note(Code::UNCHECKED, message).at(place_of(&node.store)))
 }

@@ -5,7 +5,7 @@ use crate::api::place_of;
 use crate::servers::snapshots::vault::{STATE, has_only_key};
 use crate::servers::{Commands, Recognised};
 use raftlog_model::remedy::Precaution;
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::Fs;
 
 /// The active node writes this key. An initialised storage has the keyring before that, and a storage
@@ -29,13 +29,13 @@ pub(in crate::servers) fn without_secrets(
 }
 
 fn note() -> Finding {
-    let finding = Finding::note(Rule::REFUSED_DATA, NO_SECRETS).as_severity(Severity::Info);
+    let finding = Finding::note(Code::REFUSED_DATA, NO_SECRETS).as_severity(Severity::Info);
     finding.with_precaution(BACK_UP_STORAGE)
 }
 
 /// That note with its precaution again, if `stored` is what a manifest has kept of it.
 pub fn recorded_without_secrets(stored: &Finding) -> Option<Finding> {
     let place = stored.place.clone().filter(|place| place.file.ends_with(STATE))?;
-    let is_note = stored.code == Rule::REFUSED_DATA && stored.severity == Severity::Info;
+    let is_note = stored.code == Code::REFUSED_DATA && stored.severity == Severity::Info;
     is_note.then(|| note().at(place))
 }

@@ -12,7 +12,7 @@ use crate::servers::snapshots::vault::{DATA, STATE, changed_own_id, open, snapsh
 use crate::servers::vault::flaws::{Flaw, Harm, Scan};
 use crate::servers::vault::writes::{Write, Writes};
 use raftlog_model::remedy::{Loss, Lost, Precaution, Procedure, Rejoin, Remedy};
-use raftlog_model::{FaultKind, Finding, IndexRange, LogId, Order, Place, Rule, Severity};
+use raftlog_model::{Code, FaultKind, Finding, IndexRange, LogId, Place, Severity};
 
 /// How much of a key a message shows.
 const KEY_BYTES_SHOWN: usize = 200;
@@ -69,7 +69,7 @@ pub(in crate::servers) fn changed_values(
         return Ok(None);
     }
     found.retain(|it| !it.write.has_zeros || it.stored_at.is_none());
-    found.order_by_key(|it| it.write.index);
+    found.sort_by_key(|it| it.write.index);
     let in_state = |finding: Finding, place: Option<Place>| {
         finding.at(place.unwrap_or_else(|| place_of(&path)))
     };
@@ -78,7 +78,7 @@ pub(in crate::servers) fn changed_values(
     });
     let difference = found.first().map(|first| {
         let finding =
-            Finding::note(Rule::CHANGED_VALUE, message(first, found.len(), store.format()));
+            Finding::note(Code::CHANGED_VALUE, message(first, found.len(), store.format()));
         let finding = finding.with_remedy(remedy(log, &found, store.format()));
         in_state(finding.at_index(first.write.index), first.stored_at.clone())
     });
@@ -104,14 +104,14 @@ fn of_flaw(log: &Log, flaw: &Flaw, count: u64, write: Option<&Write>) -> Finding
     let rejoin = Remedy::Rejoin(Rejoin::new(log.is_only_voter(), &[]));
     // The log is applied only after the server is unsealed.
     if flaw.harm == Harm::Seal {
-        let code = if flaw.what.is_some() { Rule::BROKEN_SNAPSHOT } else { Rule::STATE_MISMATCH };
+        let code = if flaw.what.is_some() { Code::BROKEN_SNAPSHOT } else { Code::STATE_MISMATCH };
         return Finding::note(code, format!("{what}, so the server cannot be unsealed{all}"))
             .with_precaution(Precaution::Refrain("initialize it"))
             .with_remedy(rejoin);
     }
     let is_certain = flaw.harm > Harm::Unknown && !write.is_some_and(|it| it.is_pending);
     let message = format!("{what}{all}");
-    let mut finding = Finding::expecting(Rule::CHANGED_VALUE, message, "what was written", None)
+    let mut finding = Finding::expecting(Code::CHANGED_VALUE, message, "what was written", None)
         .as_severity(if is_certain { Severity::Error } else { Severity::Warning });
     finding.index = write.map(|it| it.index);
     if log.is_only_voter() != Some(true) || (is_certain && flaw.harm == Harm::Service) {
@@ -140,7 +140,7 @@ fn zeros_in_log(log: &Log, writes: &Writes) -> Option<Finding> {
         Some(true) => Procedure::sentences("restore-or-continue", Loss::Nothing, text).into(),
         is_only_voter => Remedy::Rejoin(Rejoin::new(is_only_voter, &[])),
     };
-    Some(Finding::note(Rule::CHANGED_VALUE, found).at_index(write.index).with_remedy(remedy))
+    Some(Finding::note(Code::CHANGED_VALUE, found).at_index(write.index).with_remedy(remedy))
 }
 
 /// Empty unless the log holds the very entry that was `applied` last.

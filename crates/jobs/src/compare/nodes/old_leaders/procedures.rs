@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use super::{Group, Suspect, paths, recency};
 use crate::compare::nodes::lost_commits::bare_majority;
 use crate::compare::nodes::{ComparedNode, START_IN_ORDER};
-use crate::model::Order;
 use crate::model::remedy::{Loss, Procedure, Remedy};
 
 /// A resumed leader appends a client's write before it learns of the later term.
@@ -143,7 +142,7 @@ fn without_order(nodes: &[ComparedNode<'_>], groups: &[Group<'_>], waiting: &[&S
 fn voters_by_recency(nodes: &[ComparedNode<'_>], groups: &[Group<'_>]) -> Vec<usize> {
     let mut voters: Vec<usize> = (0..nodes.len()).collect();
     voters.retain(|node| groups.iter().any(|group| group.can_vote(nodes, *node)));
-    voters.order_by_cached_key(|node| {
+    voters.sort_by_cached_key(|node| {
         let logs_ahead = |group: &Group<'_>| {
             let own = recency(nodes, *node, &group.id);
             (0..nodes.len()).filter(|other| recency(nodes, *other, &group.id) > own).count()

@@ -8,7 +8,7 @@ use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups};
 use crate::compare::nodes::START_IN_ORDER;
 use crate::compare::nodes::procedures::{MEND_FIRST, mend_first};
 use crate::model::remedy::{Loss, Procedure, Remedy};
-use crate::model::{Finding, Findings, Rule};
+use crate::model::{Code, Finding, Findings};
 use crate::store::servers::questions::Objection;
 
 /// A note names at most this many groups.
@@ -24,7 +24,7 @@ fn procedure_of(finding: &Finding) -> Option<&str> {
 impl Shards {
     pub(in crate::compare::nodes) fn advise(&self, objections: &mut Vec<Objection>) {
         for Objection { finding, .. } in objections.iter_mut() {
-            if finding.code == Rule::SEPARATE_QUORUMS {
+            if finding.code == Code::SEPARATE_QUORUMS {
                 *finding = finding.clone().with_remedy(delete_replicas());
             }
         }
@@ -33,7 +33,7 @@ impl Shards {
             return;
         }
         let needs_order = |finding: &Finding| {
-            let codes = [Rule::LOST_COMMIT, Rule::RESUMING_LEADER, Rule::UNCHECKED];
+            let codes = [Code::LOST_COMMIT, Code::RESUMING_LEADER, Code::UNCHECKED];
             codes.contains(&finding.code) && finding.remedy().is_some()
         };
         if !objections.iter().any(|objection| needs_order(&objection.finding)) {
@@ -80,7 +80,7 @@ impl Shards {
              possible only if a node was restored or emptied",
             listed_groups(&names)
         );
-        (!names.is_empty()).then(|| Finding::note(Rule::UNCHECKED, found))
+        (!names.is_empty()).then(|| Finding::note(Code::UNCHECKED, found))
     }
 
     /// `None` if no order is safe, or if a node cannot start.

@@ -4,7 +4,6 @@
 //! names of their directories by chance. If they are in doubt, a start order must also be safe without them.
 
 use super::{Replica, Role, Shard, Shards};
-use crate::model::Order;
 
 /// Which readings of the groups a decision takes into account.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,7 +62,7 @@ pub(super) fn doubt_oldest_nameless(replicas: &mut [Replica], count: usize) {
     let is_nameless_voter =
         |replica: &&mut Replica| replica.id.is_none() && replica.role == Role::Voter;
     let mut nameless = Vec::from_iter(replicas.iter_mut().filter(is_nameless_voter));
-    nameless.order_by_key(|replica| replica.end);
+    nameless.sort_by_key(|replica| replica.end);
     for replica in nameless.into_iter().take(count) {
         replica.role = Role::Doubtful;
     }

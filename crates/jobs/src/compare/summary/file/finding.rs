@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::compare::summary::file::lossy;
-use crate::model::{FaultKind, Finding, Findings, GroupId, LogIndex, Place, Rule, StoredFinding};
+use crate::model::{Code, FaultKind, Finding, Findings, GroupId, LogIndex, Place, StoredFinding};
 
 /// So many findings of each code are kept.
 const FINDINGS_PER_CODE: usize = 5;
@@ -45,7 +45,7 @@ impl FindingNote {
             severity,
             message: match (finding.code, &finding.facts) {
                 // A decoder may quote what it could not read, and a damaged key may hold any bytes.
-                (Rule::UNDECODABLE, _) => "a record cannot be decoded".to_owned(),
+                (Code::UNDECODABLE, _) => "a record cannot be decoded".to_owned(),
                 (_, FaultKind::Field { what, found, .. }) if found.len() > QUOTED_BYTES_MAX => {
                     format!("{what} is invalid")
                 }

@@ -12,7 +12,7 @@ use crate::compare::summary::file::log::LogNote;
 use crate::compare::summary::file::members::{IdentityNote, PeersNote};
 use crate::compare::summary::file::{NoSummary, lossy, named, number_of};
 use crate::compare::summary::{Likeness, Summarized, Traits};
-use crate::model::{Order, Rule};
+use crate::model::Code;
 use crate::node::{Log, NodeState};
 use crate::store::{Format, Owner, Recognised, StateMark};
 
@@ -81,14 +81,14 @@ impl NodeNote {
         self,
         host: &str,
         state: Option<StateMark>,
-        against_start: BTreeSet<Rule>,
-        starts_despite: BTreeSet<Rule>,
+        against_start: BTreeSet<Code>,
+        starts_despite: BTreeSet<Code>,
     ) -> Result<Summarized, NoSummary> {
         let format = named(&Format::ALL, Format::as_str, &self.format)?;
         let keys = LogNote::keys(&self.logs);
         let mut logs: Vec<(Log, Outline)> =
             self.logs.into_iter().map(LogNote::read).collect::<Result<_, _>>()?;
-        logs.order_by(|(one, _), (other, _)| one.group.cmp(&other.group));
+        logs.sort_by(|(one, _), (other, _)| one.group.cmp(&other.group));
         let outlines =
             logs.iter().map(|(log, outline)| (log.group.clone(), outline.clone())).collect();
         let server = |name: String| {
@@ -114,7 +114,6 @@ impl NodeNote {
         let mut description = Recognised::of(&self.store, format);
         description.data_dir = self.data_dir;
         Ok(Summarized {
-            view: Default::default(),
             node,
             description,
             traits: Traits {

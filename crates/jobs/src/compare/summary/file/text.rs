@@ -21,7 +21,7 @@ const BRACES_MAX: usize = 32;
 pub(super) fn begins(head: &[u8]) -> bool {
     let text = text_of(head.get(..HEAD_BYTES).unwrap_or(head));
     // It may be truncated before the end of the mark.
-    let packed: String = text.trim_start_matches('\u{feff}').split_whitespace().collect();
+    let packed: String = text.split_whitespace().collect();
     if packed.strip_prefix('{').is_some_and(|rest| MARK.starts_with(rest)) {
         return true;
     }
@@ -31,16 +31,9 @@ pub(super) fn begins(head: &[u8]) -> bool {
     key.and_then(|at| text.get(..at)).is_some_and(|it| it.contains('{') && !it.contains('\0'))
 }
 
-/// PowerShell redirects into UTF-16.
+/// PowerShell redirects into UTF-16, which its byte order mark announces.
 pub(super) fn text_of(bytes: &[u8]) -> String {
-    let units = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
-    };
-    match bytes {
-        [0xff, 0xfe, ..] => units(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => units(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    }
+    encoding_rs::UTF_8.decode(bytes).0.into_owned()
 }
 
 /// The version of the summary in `text`, and the text from its opening brace on. `file_bytes` is the size

@@ -1,6 +1,6 @@
 //! Turns the pieces of one group into its part of the new log, and says what that still lacks.
 
-use crate::model::{Code, Fault, FaultKind, IndexRange, LogIndex, Severity};
+use crate::model::{Code, FaultKind, Finding, IndexRange, LogIndex, Severity};
 use crate::repair::bases::completed::merge::Merge;
 use crate::repair::bases::completed::{Completion, state};
 use crate::repair::bases::proof::{Piece, Trust};
@@ -43,7 +43,7 @@ impl<'s, 't> Completed<'s, 't> {
             profile(format, &job.sink_options()).ok_or_else(|| StoreError::Unsupported {
                 path: job.target.path().to_owned(),
                 what: format!("raftlog cannot write the entries of a base in {format}"),
-                way_out: "leave out --base".to_owned(),
+                next_step: "leave out --base".to_owned(),
             })?;
         let mut completed = Completed {
             salvage,
@@ -354,10 +354,10 @@ impl<'s, 't> Completed<'s, 't> {
     }
 }
 
-fn is_about(fault: &Fault, entries: &IndexSet) -> bool {
+fn is_about(fault: &Finding, entries: &IndexSet) -> bool {
     fault.index.is_some_and(|index| entries.overlaps(IndexRange::single(index)))
 }
 
-fn note(code: Code, found: String) -> Fault {
-    Fault::new(code, FaultKind::Note { found })
+fn note(code: Code, found: String) -> Finding {
+    Finding::new(code, FaultKind::Note { found })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Code, Entry, Fault, FaultKind, LogIndex, TimeForm};
+use crate::model::{Code, Entry, FaultKind, Finding, LogIndex, TimeForm};
 use crate::repair::bases::proof::Piece;
 use crate::repair::bases::replica::{OWN, Reader};
 use crate::repair::bases::table::Table;
@@ -57,7 +57,7 @@ impl<'s> Merge<'s> {
 
 fn gone(index: LogIndex) -> StoreError {
     let found = "an entry has changed in the node or in a base during the repair".to_owned();
-    Fault::new(Code::DAMAGE, FaultKind::Note { found }).at_index(index).into()
+    Finding::new(Code::DAMAGE, FaultKind::Note { found }).at_index(index).into()
 }
 
 impl EntryForm {

@@ -9,7 +9,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Format, OpenOptions, RedbSchema, Store, StoreError};
-use crate::formats::embedded::{Instructions, WayBack};
+use crate::formats::embedded::{Instructions, Rollback};
 use crate::formats::redb::described::layout::LogLayout;
 use crate::formats::redb::described::optional::confirms;
 use crate::formats::redb::described::reading::Given;
@@ -42,7 +42,7 @@ impl ConfirmedLayout {
         if is_fastlog {
             // Later writes may have added records, or have shown which of two fields is the term.
             let instructions = Instructions { layout: supplied, ..Instructions::default() };
-            let rollback = WayBack::new(store, &Default::default()).following(instructions);
+            let rollback = Rollback::new(store, &Default::default()).following(instructions);
             let rollback: &dyn Store = &rollback;
             if let Some(current) = rollback.state(&group).ok().as_ref().and_then(RecordedLayout::of)
             {
@@ -77,19 +77,18 @@ impl ConfirmedLayout {
             let given = Given {
                 layout,
                 file: None,
-                section: None,
                 corrects: false,
                 is_optional: !confirmed.is_binding,
                 is_recorded: true,
                 types: None,
             };
-            options.redb.schema = RedbSchema::from(given).schema;
+            options.redb.layout = RedbSchema::from(given).layout;
         }
         options
     }
 
     /// Whether the layout in `schema` is from [`ConfirmedLayout::added_to`].
-    pub fn is_in(schema: &RedbSchema) -> bool {
+    pub(crate) fn is_in(schema: &RedbSchema) -> bool {
         Given::in_schema(schema).is_some_and(|given| given.is_recorded)
     }
 }
@@ -108,7 +107,7 @@ pub fn without_recorded_layout(
         Err(error @ StoreError::Io(_)) => Err(error),
         opened => Ok(opened.ok().filter(|store| !has_doubts(store.as_ref()))),
     };
-    let plain = RedbSchema { schema: None, ..given.clone() };
+    let plain = given.without_schema();
     let Some(described) = open_without_doubts(given)? else { return Ok(Some(plain)) };
     let is_binding = Given::in_schema(given).is_some_and(|given| !given.is_optional);
     if is_binding && described.unread().places_of_vote.is_empty() {

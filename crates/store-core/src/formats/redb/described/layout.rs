@@ -251,15 +251,8 @@ impl LogLayout {
     /// The version of the layout file.
     pub const VERSION: u32 = 1;
 
-    /// Says what is wrong with a layout that was read from a file, whatever log it is used for.
-    ///
-    /// # Errors
-    /// What was expected and what was found, in one line.
-    pub fn check(&self) -> Result<(), String> {
-        self.flaw().map_or(Ok(()), |(_, what)| Err(what))
-    }
-
-    /// The error of [`LogLayout::check`], and the part that it is about.
+    /// What is wrong with a layout that was read from a file, whatever log it is used for: the part that
+    /// it is about, and what was expected and found.
     #[doc(hidden)]
     pub fn flaw(&self) -> Option<(LayoutPart, String)> {
         if self.records.len() > RECORDS_MAX {
@@ -297,11 +290,9 @@ impl LogLayout {
 
     /// The options that open a log with this layout. `file` is where the user keeps it.
     pub fn as_schema(&self, file: &str) -> RedbSchema {
-        let (file, section) = (Some(file.to_owned()), self.file.clone());
         Given {
             layout: self.clone(),
-            file,
-            section,
+            file: Some(file.to_owned()),
             corrects: true,
             is_optional: false,
             is_recorded: false,
@@ -312,8 +303,8 @@ impl LogLayout {
 
     /// The layout in `schema`, if the user has given it.
     pub fn given_in(schema: &RedbSchema) -> Option<LogLayout> {
-        let Given { layout, section, corrects, .. } = Given::in_schema(schema)?;
-        corrects.then_some(LogLayout { file: section, ..layout })
+        let Given { layout, corrects, .. } = Given::in_schema(schema)?;
+        corrects.then_some(layout)
     }
 
     /// The layout as a file.

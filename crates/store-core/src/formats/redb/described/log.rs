@@ -3,9 +3,7 @@
 mod groups;
 mod missed_entries;
 
-use crate::api::{
-    Entries, Located, PrintedLayout, RedbFormat, StoreError, Unread, fault_with_message,
-};
+use crate::api::{Entries, Located, PrintedLayout, RedbFormat, StoreError, Unread};
 use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::find::{
     Hint, Lacks, find, place_of_purge_mark, places_of_vote, unlisted_records,
@@ -22,7 +20,7 @@ use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::{TableRole, TableRoles};
 use crate::formats::redb::schemas;
 use crate::formats::redb::tables::Table;
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Severity, StableMap, Term};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity, StableMap, Term};
 
 pub use groups::{Found, Group};
 
@@ -216,7 +214,7 @@ impl DescribedLog {
     }
 
     /// The warnings about what was not read.
-    pub fn warnings(&self) -> Vec<Fault> {
+    pub fn warnings(&self) -> Vec<Finding> {
         let of_doubt = |Doubt { subject, words, .. }: &Doubt| match subject {
             Subject::Terms => (Code::UNDECODABLE, format!("the terms are not checked: {words}")),
             Subject::Vote => {
@@ -281,7 +279,7 @@ impl DescribedLog {
         Box::new(rows.rows(pages, range).map(move |row| {
             let Row { index, value, place } = row?;
             let entry = reader.entry(index, value).map_err(|BadRow { code, why }| {
-                let fault = fault_with_message(code, format!("the entry {why}"));
+                let fault = Finding::note(code, format!("the entry {why}"));
                 fault.at(place.clone()).in_group(&rows.group).at_index(index)
             })?;
             Ok(Located { entry, place: Some(place), faults: Vec::new() })
@@ -427,7 +425,7 @@ fn has_record(description: &RecordedLayout, stable: &StableMap, role: Role) -> b
 }
 
 /// The warning for rows that may hold a term or a vote.
-pub fn unread_vote(unread: &Unread) -> Option<Fault> {
+pub fn unread_vote(unread: &Unread) -> Option<Finding> {
     let words = format!(
         "raftlog does not know which key holds the term or the vote, or cannot read it, so they are \
          not checked; they may be in: {}",
@@ -436,6 +434,6 @@ pub fn unread_vote(unread: &Unread) -> Option<Fault> {
     (!unread.places_of_vote.is_empty()).then(|| warning(Code::MISSING_TERM, words))
 }
 
-fn warning(code: Code, words: String) -> Fault {
-    fault_with_message(code, words).as_severity(Severity::Warning)
+fn warning(code: Code, words: String) -> Finding {
+    Finding::note(code, words).as_severity(Severity::Warning)
 }

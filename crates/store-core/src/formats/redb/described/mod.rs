@@ -3,7 +3,7 @@
 //! A conversion needs two facts about a row, its index and its term, and two about a node, its term
 //! and its vote. So rows and records stay bytes, and a [`LogLayout`] only says where these numbers are.
 //! One such value is found by `find` or given by the user, held against the file by `fit`, kept in
-//! the note of a FastLog, and used by `way_back` and `write`.
+//! the note of a FastLog, and used by `rollback` and `write`.
 //!
 //! `field` and `key` are the two small languages of a layout. `rows` walks the entries, `records`
 //! reads and updates the rest, and `log` puts both together.
@@ -25,9 +25,9 @@ mod parts;
 mod reading;
 mod recorded;
 mod records;
+mod rollback;
 mod rows;
 mod salvage;
-mod way_back;
 mod write;
 
 #[doc(hidden)]
@@ -38,7 +38,7 @@ pub use layout::{LayoutPart, VALUE_CHARS_MAX, shortened};
 #[doc(hidden)]
 pub use newest_vote::settle_vote;
 pub use recorded::{RecordedLayout, SCHEMA_NAME};
-pub use way_back::{Obstacle, obstacles};
+pub use rollback::{Obstacle, obstacles};
 
 pub(super) use {
     confirmed::without_recorded_layout,
@@ -56,5 +56,5 @@ pub(super) use {
 pub(in crate::formats) use {
     field::Number,
     parts::{holds_number, with_number},
-    way_back::{Adapted, Returning},
+    rollback::{Adapted, Returning},
 };

@@ -4,7 +4,7 @@
 use crate::api::LogSource;
 use crate::formats::embedded::{GroupLayout, current_candidate, entry_at};
 use crate::formats::redb::described::layout::LogLayout;
-use crate::formats::redb::described::way_back::Returning;
+use crate::formats::redb::described::rollback::Returning;
 use raftlog_model::{GroupId, HardState, LogState};
 
 /// Whether the term and vote in the `recorded` keys stand, because the `own` HardState of the FastLog has

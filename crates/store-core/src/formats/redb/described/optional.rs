@@ -15,7 +15,7 @@ impl LogLayout {
     pub fn preferring_named(schema: RedbSchema) -> RedbSchema {
         let Some(given) = Given::in_schema(&schema) else { return schema };
         RedbSchema {
-            schema: RedbSchema::from(Given { is_optional: true, ..given }).schema,
+            layout: RedbSchema::from(Given { is_optional: true, ..given }).layout,
             ..schema
         }
     }
@@ -41,7 +41,7 @@ pub fn without_optional_layout(
     open: impl Fn(&RedbSchema) -> Result<Box<dyn Store>, StoreError>,
 ) -> Option<RedbSchema> {
     let layout = Given::in_schema(given).filter(|given| given.is_optional)?.layout;
-    let plain = RedbSchema { schema: None, ..given.clone() };
+    let plain = given.without_schema();
     let (described, named) = (open(given).ok()?, open(&plain).ok()?);
     let groups = described.groups().ok()?;
     let codec = schemas::named(named.profile().schema)?.codec;

@@ -2,34 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use crate::api::{PrintedLayout, RedbSchema};
 use crate::formats::redb::described::field::Field;
-use crate::formats::redb::described::file_section::FileSection;
 use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::types::TableTypes;
 
-/// Begins the schema of a [`RedbSchema`] that holds a layout. That struct is released and cannot get
-/// another field.
-const IN_SCHEMA: &str = "layout=";
-
 /// A layout in the options for opening a file.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Given {
     pub layout: LogLayout,
     /// Where the user keeps it.
     pub file: Option<String>,
-    pub section: Option<FileSection>,
     /// Whether it takes the place of the layout that a FastLog records.
     pub corrects: bool,
     /// Whether a named encoding that agrees with the layout reads the file in its place.
-    #[serde(default)]
     pub is_optional: bool,
     /// Whether it is a [`ConfirmedLayout`](super::ConfirmedLayout).
-    #[serde(default)]
     pub is_recorded: bool,
     /// The tables that go with the log, if a converted log records them.
     pub types: Option<BTreeMap<String, TableTypes>>,
@@ -37,14 +27,13 @@ pub struct Given {
 
 impl Given {
     pub fn in_schema(schema: &RedbSchema) -> Option<Given> {
-        serde_json::from_str(schema.schema.as_deref()?.strip_prefix(IN_SCHEMA)?).ok()
+        schema.layout_as().cloned()
     }
 }
 
 impl From<Given> for RedbSchema {
     fn from(given: Given) -> RedbSchema {
-        let json = serde_json::to_string(&given).unwrap_or_default();
-        RedbSchema { schema: Some(format!("{IN_SCHEMA}{json}")), ..RedbSchema::default() }
+        RedbSchema::of_layout(given)
     }
 }
 
@@ -117,7 +106,8 @@ impl Reading {
     }
 
     pub fn in_schema(schema: &RedbSchema) -> Option<Reading> {
-        let Given { mut layout, section, types, .. } = Given::in_schema(schema)?;
+        let Given { mut layout, types, .. } = Given::in_schema(schema)?;
+        let section = layout.file.take();
         layout.file = section;
         Some(Reading {
             layout,

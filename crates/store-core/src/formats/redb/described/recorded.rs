@@ -190,16 +190,15 @@ impl RecordedLayout {
     }
 
     /// Whether the layout says where the entries have their terms.
-    pub fn has_terms(&self) -> bool {
+    pub(crate) fn has_terms(&self) -> bool {
         self.layout.log.term.is_some()
     }
 
     /// The options that read a redb file exactly as this log was read.
     pub fn as_schema(&self) -> RedbSchema {
         Given {
-            layout: self.layout.clone(),
+            layout: LogLayout { file: None, ..self.layout.clone() },
             file: None,
-            section: None,
             corrects: self.is_corrected,
             is_optional: false,
             is_recorded: false,

@@ -12,14 +12,14 @@ use crate::formats::redb::page_reader::{Pages, Visit, Walk};
 use crate::formats::redb::search::{GROUPS_MAX, too_many_groups};
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::types::{TableTypes, Type};
-use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, Place, SharedBytes};
+use raftlog_model::{Finding, GroupId, IndexRange, LogIndex, Place, SharedBytes};
 
 /// Calls `visit` with each readable row of a walk, as its leaf and its number there. Returns the
 /// faults of the damaged pages on the way.
 pub fn visit_rows(
     mut walk: Walk<'_>,
     mut visit: impl FnMut(&Leaf, usize) -> ControlFlow<()>,
-) -> Result<Vec<Fault>, StoreError> {
+) -> Result<Vec<Finding>, StoreError> {
     let mut faults = Vec::new();
     while let Some(step) = walk.step() {
         match step? {

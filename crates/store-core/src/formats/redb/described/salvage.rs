@@ -15,7 +15,7 @@ use crate::formats::redb::tables::LOG_PAGE_NAME;
 use crate::formats::redb::write::RedbSink;
 use crate::new_store::{LogSink, Sealed, Target};
 use crate::salvage::{Salvage, Salvaged, StateOrigin};
-use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState, Place};
+use raftlog_model::{Finding, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 
 pub struct DescribedSalvage {
@@ -25,7 +25,7 @@ pub struct DescribedSalvage {
     salvaged: BTreeMap<GroupId, Salvaged>,
     others: IntactTables,
     mended: Vec<Place>,
-    renewed: Vec<Fault>,
+    renewed: Vec<Finding>,
     files: [StoreFile; 1],
     _lock: Option<Box<dyn Held>>,
 }
@@ -102,8 +102,8 @@ impl DescribedSalvage {
 /// Damaged pages that may have held entries before the first readable one of a group, or after the last.
 #[derive(Default)]
 struct OpenEnds {
-    before: Option<Fault>,
-    after: Option<Fault>,
+    before: Option<Finding>,
+    after: Option<Finding>,
 }
 
 fn open_ends(pages: &Pages, log: &DescribedLog, id: &GroupId) -> Result<OpenEnds, StoreError> {
@@ -183,7 +183,7 @@ impl Salvage for DescribedSalvage {
         &self.mended
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &self.renewed
     }
 

@@ -1,6 +1,6 @@
 //! How far the state machine in a log's own file has applied that log.
 
-use crate::api::{StoreError, fault_with_expected, indexes};
+use crate::api::{StoreError, indexes};
 use crate::codec::ValueCodec;
 use crate::formats::redb::other_tables::RedbFile;
 use crate::formats::redb::other_tables::keys::{Applied, applied, applied_in_row, claim_in_row};
@@ -8,7 +8,7 @@ use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::is_for_records;
-use raftlog_model::{Code, Fault, GroupId, LogState, Severity};
+use raftlog_model::{Code, Finding, GroupId, LogState, Severity};
 
 /// A table with more rows holds data, and is not searched for the last applied index.
 const ROWS_MAX: u64 = 64;
@@ -109,7 +109,7 @@ pub fn fault_if_behind(
     tables: &[Table],
     state: &LogState,
     codec: ValueCodec,
-) -> Result<Option<Fault>, StoreError> {
+) -> Result<Option<Finding>, StoreError> {
     let Some(purged) = state.compacted.map(|id| id.index) else { return Ok(None) };
     let rows = rows_of_small_tables(pages, tables, &|_, _| false)?;
     let claims = rows.iter().filter_map(|row| row.applied(codec));
@@ -124,7 +124,7 @@ pub fn fault_if_behind(
             indexes(applied.next()?.0, purged.0)?.words()
         );
         let (expected, found) = (format!("{purged} or more"), Some(applied.to_string()));
-        let fault = fault_with_expected(Code::STATE_MISMATCH, message, expected, found);
+        let fault = Finding::expecting(Code::STATE_MISMATCH, message, expected, found);
         Some(fault.at(pages.place(0, 0)).as_severity(Severity::Warning))
     }))
 }

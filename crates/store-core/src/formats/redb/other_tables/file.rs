@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::api::{Level, RedbFormat, StoreError, fault_with_message, io_error};
+use crate::api::{Level, RedbFormat, StoreError, io_error};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::commit::{ChosenCommit, choose_commit, ensure_supported_version};
 use crate::formats::redb::format::{Child, HEADER_BYTES, Header, Root, Slot, recognise};
@@ -17,7 +17,7 @@ use crate::formats::redb::page_reader::{Pages, Visit, walk};
 use crate::formats::redb::schema::TableRoles;
 use crate::formats::redb::survey::survey;
 use crate::formats::redb::tables::{Table, read_tables};
-use raftlog_model::{Code, Fault, Severity};
+use raftlog_model::{Code, Finding, Severity};
 use raftlog_vfs::{Fs, OpenMode};
 
 const PAGE_NAME: &str = "a page of another table";
@@ -43,7 +43,7 @@ pub struct RedbFile {
     buffer: PageBuffer,
 }
 
-fn refuse_errors(faults: Vec<Fault>) -> Result<(), StoreError> {
+fn refuse_errors(faults: Vec<Finding>) -> Result<(), StoreError> {
     let error = faults.into_iter().find(|fault| fault.severity == Severity::Error);
     error.map_or(Ok(()), |fault| Err(fault.into()))
 }
@@ -139,7 +139,7 @@ impl RedbFile {
             _ => {
                 let found = format!("a row of {} has no list of values", table.describe());
                 let place = table.root().map(|root| self.pages.page_place(root.page));
-                Err(Fault { place, ..fault_with_message(Code::DAMAGED_DATABASE, found) }.into())
+                Err(Finding { place, ..Finding::note(Code::DAMAGED_DATABASE, found) }.into())
             }
         })?;
         Ok(digest.digest128())

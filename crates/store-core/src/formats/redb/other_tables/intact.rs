@@ -68,7 +68,7 @@ impl CopiedTable {
         let unconverted = || StoreError::Unsupported {
             path: pages.path().to_path_buf(),
             what: format!("a row of {} is not a valid value of its type", stored.describe()),
-            way_out: "let the application convert its file".to_owned(),
+            next_step: "let the application convert its file".to_owned(),
         };
         let shape = stored.shape("a page of another table");
         tree_rows(

@@ -3,9 +3,7 @@
 mod described;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::api::{Format, Names, RedbFormat, RedbSchema, SinkOptions, Store, StoreError};
 use crate::containers::btree::PageBuffer;
@@ -30,7 +28,7 @@ use crate::formats::redb::words::boundary_of;
 use crate::formats::redb::write::TargetSchema;
 use crate::new_store::{LogSink, Sealed, Target};
 use raftlog_model::{Code, GroupId, LogState, StableMap};
-use raftlog_vfs::{Clock, Fs};
+use raftlog_vfs::Fs;
 
 /// A redb file whose other tables are to be joined with a log. It is locked, and never written.
 ///
@@ -60,23 +58,10 @@ pub struct Join {
 }
 
 impl Join {
-    /// Locks and checks the file at `path`, for a target with these `options` that gets the log of
-    /// `source`.
+    /// Checks an open file, for a target with these `options` that gets the log of `source`.
     ///
     /// # Errors
-    /// `Locked` if a program still has the file open after `lock_timeout`, `NotFound` if it is not a
-    /// redb file, `Fault` if it is damaged, `Refused` if it cannot take this log.
-    pub fn open(
-        (fs, clock): (&Arc<dyn Fs>, &dyn Clock),
-        (path, lock_timeout): (&Path, Duration),
-        (source, options): (&dyn Store, &SinkOptions),
-        progress: &mut Progress<'_>,
-    ) -> Result<Join, StoreError> {
-        let file = StateFile::open((fs.as_ref(), clock), (path, lock_timeout), progress)?;
-        Join::of(fs, Arc::new(file), (source, options), progress)
-    }
-
-    /// Like [`Join::open`], for a file that is open already.
+    /// `Fault` if the file is damaged, `Refused` if it cannot take this log.
     #[doc(hidden)]
     pub fn of(
         fs: &Arc<dyn Fs>,
@@ -181,7 +166,7 @@ impl Join {
     }
 
     /// The file format, which the target gets too.
-    pub fn format(&self) -> RedbFormat {
+    pub(crate) fn format(&self) -> RedbFormat {
         self.file.format()
     }
 
@@ -198,6 +183,7 @@ impl Join {
             options.redb = RedbSchema::default();
         } else if self.schema.known && self.gets_log_table {
             options.redb.schema = Some(self.schema.name().to_owned());
+            options.redb.layout = None;
         }
     }
 

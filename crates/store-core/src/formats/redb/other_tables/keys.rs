@@ -66,7 +66,7 @@ pub(super) fn record_name(key: &[u8], record_tables: &[RecordTables]) -> String 
 }
 
 /// The stable key in which an adapter keeps a second form of the vote while its log is open.
-pub const RESTART_KEY: &[u8] = b"raftlog.restart-vote";
+pub(crate) const RESTART_KEY: &[u8] = b"raftlog.restart-vote";
 
 /// The stable key in which a program gives the text of its layout file.
 pub const LAYOUT_KEY: &[u8] = raftlog_fastlog::REDB_LAYOUT_KEY;
@@ -86,7 +86,7 @@ pub(super) struct LogKeys {
 impl LogKeys {
     /// The keys of a log in `codec` with this `state`.
     pub(super) fn new(codec: ValueCodec, state: &LogState) -> LogKeys {
-        let mut keys = RedbNote::read(&state.note).keys;
+        let RedbNote { mut keys, layout, .. } = RedbNote::read(&state.note);
         // The ends of the log are in keys of the old store alone.
         keys.retain(|role, _| !role.ends_with("-index"));
         // Only the Raft library matters here, and the keys show it where the codec does not.
@@ -101,7 +101,9 @@ impl LogKeys {
         };
         if matches!(codec, ValueCodec::Protobuf(_)) {
             for record in raft_rs::STORED_WHOLE {
-                if let Some(key) = raft_rs::unusual_key(&state.stable, record) {
+                if let Some(key) = raft_rs::unusual_key(&state.stable, record)
+                    && !layout.as_ref().is_some_and(|layout| is_outside_groups(layout, key))
+                {
                     keys.entry(record.role().to_owned()).or_insert(KeyNote::new(key, false));
                 }
             }
@@ -125,6 +127,16 @@ impl LogKeys {
             || self.named.iter().any(|named| named == key)
             || belongs_to_log(self.codec, tables, key)
     }
+}
+
+/// Whether each group has a log table of its own, and `key` is in a table that names no group. Such a key is
+/// no record of a log, even if its value looks like one: the state machine may keep its members there.
+fn is_outside_groups(layout: &Layout, key: &[u8]) -> bool {
+    let has_key = |records: &RecordTables| {
+        let names_group = records.names.around.is_some() || records.key.contains_group();
+        !names_group && !records.label.is_empty() && records.row_key(key).is_some()
+    };
+    layout.logs.names.bare.is_none() && layout.confs.iter().any(has_key)
 }
 
 /// Whether a key of one of these tables has a usual name for a record of the log.

@@ -46,7 +46,7 @@ impl Seed {
             return Err(StoreError::Unsupported {
                 path: target.path().to_owned(),
                 what: "the FastLog does not record the tables of these keys".to_owned(),
-                way_out: "roll back with a layout file".to_owned(),
+                next_step: "roll back with a layout file".to_owned(),
             });
         };
         let format = RedbNote::read(&first.note).format(schema);

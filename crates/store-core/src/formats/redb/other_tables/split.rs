@@ -43,7 +43,7 @@ pub fn split(
             what: "raftlog has not identified the term and the vote with certainty, so the split \
                 might remove them from the log"
                 .to_owned(),
-            way_out: "open the log with a layout that describes them".to_owned(),
+            next_step: "open the log with a layout that describes them".to_owned(),
         });
     }
     let sealed = split.write(target, progress)?;
@@ -99,10 +99,10 @@ impl Split {
         progress: &mut Progress<'_>,
     ) -> Result<Split, StoreError> {
         let path = source.files().first().map(|file| file.path.clone()).unwrap_or_default();
-        let refused = |what: String, way_out: &str| StoreError::Refused {
+        let refused = |what: String, next_step: &str| StoreError::Refused {
             path: path.clone(),
             what,
-            way_out: way_out.to_owned(),
+            next_step: next_step.to_owned(),
         };
         if source.format() != Format::Redb {
             let what = format!("only a redb file can be split, and this is {}", source.format());

@@ -64,7 +64,7 @@ impl Stale {
             "the record {:?} may describe the log, which has changed since it was converted from redb",
             self.name
         );
-        StoreError::Refused { path: path.to_owned(), what, way_out: self.advice() }
+        StoreError::Refused { path: path.to_owned(), what, next_step: self.advice() }
     }
 }
 

@@ -127,7 +127,7 @@ impl StateFile {
                     "this file still holds an older Raft log, in other tables than those that the \
                      rollback would write, and the application would start on that log"
                         .to_owned(),
-                way_out: "let the application write its own store, with `export_to` (adapters \
+                next_step: "let the application write its own store, with `export_to` (adapters \
                     only); or pass the layout of this file to --redb-layout"
                     .to_owned(),
             }),

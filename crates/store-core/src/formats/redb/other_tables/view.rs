@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use crate::api::{
-    BatchListener, Batches, Entries, Examined, HeadRuns, Heads, LogSource, Profile, Record,
+    BatchListener, Batches, Checked, Entries, HeadRuns, Heads, LogSource, Profile, Record,
     RecordScan, Store, StoreError, Unread, batches_of,
 };
 use crate::formats::redb::other_tables::MarkKey;
 use crate::formats::redb::other_tables::keys::after_split;
-use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Order};
+use raftlog_model::{GroupId, IndexRange, LogIndex, LogState};
 
 /// The log of `source` as it is after a split: without other tables and their keys, and with a note
 /// that says so.
@@ -69,7 +69,7 @@ impl LogSource for LogView<'_> {
     fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
         let mut groups = self.store.groups()?;
         groups.extend(self.added.keys().cloned());
-        groups.order();
+        groups.sort();
         Ok(groups)
     }
 
@@ -116,12 +116,12 @@ impl RecordScan for LogView<'_> {
 impl Store for LogView<'_> {
     crate::forward_files_to!(store);
 
-    fn examine_with_entries(
+    fn check_with_entries(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
         listener: &mut BatchListener<'_>,
-    ) -> Result<Examined, StoreError> {
-        self.store.examine_with_entries(progress, listener)
+    ) -> Result<Checked, StoreError> {
+        self.store.check_with_entries(progress, listener)
     }
 
     fn unfinished_from(&self, group: &GroupId) -> Option<LogIndex> {

@@ -3,12 +3,14 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use crate::api::{BatchListener, Checked, Level, LogSource, StoreError, fault_with_message};
+use crate::api::Store;
+use crate::api::{BatchListener, Checked, Level, LogSource, StoreError};
 use crate::codec::ValueCodec;
 use crate::containers::btree::Help;
 use crate::formats::redb::described;
 use crate::formats::redb::format::HEADER_BYTES;
 use crate::formats::redb::heads::Collector;
+use crate::formats::redb::length;
 use crate::formats::redb::other_tables::fault_if_behind;
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::Visit;
@@ -17,7 +19,7 @@ use crate::formats::redb::search::Log;
 use crate::formats::redb::survey::survey_with_help;
 use crate::io::feed::feed_to;
 use crate::io::handover::hand_over;
-use raftlog_model::{Code, Fault, GroupId, KnownFaults, Severity};
+use raftlog_model::{Code, Finding, GroupId, KnownFindings, Severity};
 
 /// A leaf on its way to the thread that decodes its entries.
 struct TableLeaf {
@@ -27,7 +29,7 @@ struct TableLeaf {
 
 impl RedbStore {
     /// The warnings about what was not understood.
-    fn warnings(&self) -> Vec<Fault> {
+    fn warnings(&self) -> Vec<Finding> {
         let whole_file = self.pages.place(0, 0);
         let warnings = match &self.log {
             Log::Described(log) => log.warnings(),
@@ -38,7 +40,13 @@ impl RedbStore {
         warnings.into_iter().map(|warning| warning.at(whole_file.clone())).collect()
     }
 
-    /// Implements `Store::check` and, with a `listener`, `Store::examine_with_entries`.
+    /// Adds the remedy that only this reader knows.
+    pub(super) fn with_remedy(&self, finding: Finding) -> Finding {
+        let remedy = length::remedy(&self.header, &self.pages, &finding);
+        finding.with_remedy(remedy)
+    }
+
+    /// Implements `Store::check` and, with a `listener`, `Store::check_with_entries`.
     ///
     /// The survey visits the pages, and hands each leaf over to `collect`, which may run on a second
     /// thread. In a full check, `collect` decodes the entries and keeps their heads. For a `listener`
@@ -49,8 +57,8 @@ impl RedbStore {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
         listener: Option<&mut BatchListener<'_>>,
     ) -> Result<Checked, StoreError> {
-        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
-        checked.faults.extend(self.warnings());
+        let mut checked = Checked { findings: self.opening_findings(), ..Checked::default() };
+        checked.findings.extend(self.warnings());
         let mut heads =
             if level == Level::Full { Some(Collector::new(&self.pages, &self.log)) } else { None };
         let help = if listener.is_some() { Help::All } else { Help::EveryOther };
@@ -92,16 +100,17 @@ impl RedbStore {
         {
             self.heads.get_or_init(|| heads.into_known(&found.faults));
         }
-        let known = KnownFaults::of(&self.faults);
-        checked.faults.extend(found.faults.into_iter().filter(|fault| !known.has(fault)));
+        let known = KnownFindings::of(&self.faults);
+        let new = found.faults.into_iter().filter(|fault| !known.has(fault));
+        checked.findings.extend(new.map(|fault| self.with_remedy(fault)));
         if found.unreported_damage > 0 {
             let found = format!("{} more pages are damaged", found.unreported_damage);
             let whole_file = self.pages.place(0, self.pages.size_bytes());
-            checked.faults.push(fault_with_message(Code::DAMAGED_DATABASE, found).at(whole_file));
+            checked.findings.push(Finding::note(Code::DAMAGED_DATABASE, found).at(whole_file));
         }
-        let is_sound = checked.faults.iter().all(|fault| fault.severity < Severity::Error);
+        let is_sound = checked.findings.iter().all(|fault| fault.severity < Severity::Error);
         if is_sound {
-            checked.faults.extend(self.fault_if_purged_unapplied()?);
+            checked.findings.extend(self.fault_if_purged_unapplied()?);
         }
         checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
         checked.counts = vec![
@@ -121,7 +130,7 @@ impl RedbStore {
 
     /// The warning for purged entries that the state machine in the file has not applied.
     /// Only a file with a single, unnamed group is checked.
-    fn fault_if_purged_unapplied(&self) -> Result<Option<Fault>, StoreError> {
+    fn fault_if_purged_unapplied(&self) -> Result<Option<Finding>, StoreError> {
         if self.log.groups() != [GroupId::Unnamed] {
             return Ok(None);
         }

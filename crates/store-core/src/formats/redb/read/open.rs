@@ -21,7 +21,7 @@ use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::search::{Log, assign, search, search_alone, search_named};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::formats::redb::{schemas, stable};
-use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{Code, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState};
 use raftlog_vfs::{Fs, Held, OpenMode};
 
 impl RedbStore {
@@ -48,8 +48,7 @@ impl RedbStore {
     ///
     /// # Errors
     /// As [`RedbStore::open`].
-    #[doc(hidden)]
-    pub fn open_remains(
+    pub(crate) fn open_remains(
         fs: &dyn Fs,
         path: &Path,
         group: &LogState,
@@ -101,7 +100,7 @@ impl RedbStore {
     /// Opens the file of `group` in a directory that has one file per group. `names` is the pattern
     /// that the names of these files follow. If this file's contents do not prove that it holds a
     /// log, the caller passes the `layout` of the other files. The caller keeps the lock.
-    pub fn open_as_group(
+    pub(crate) fn open_as_group(
         fs: &dyn Fs,
         path: &Path,
         given: &RedbSchema,
@@ -204,7 +203,9 @@ fn read_header(fs: &dyn Fs, path: &Path) -> Result<(Header, Pages), StoreError> 
             needed_bytes: HEADER_BYTES as u64,
             found_bytes: size_bytes,
         };
-        return Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, size_bytes)).into());
+        return Err(Finding::new(Code::DAMAGED_DATABASE, kind)
+            .at(pages.place(0, size_bytes))
+            .into());
     };
     Ok((header, pages))
 }
@@ -215,7 +216,7 @@ fn error_or_damage(
     error: StoreError,
     pages: &Pages,
     commit: &Slot,
-    table_faults: Vec<Fault>,
+    table_faults: Vec<Finding>,
 ) -> Result<StoreError, StoreError> {
     match error {
         // The rows that would identify the log may be in a damaged page.
@@ -237,7 +238,7 @@ fn error_or_damage(
 }
 
 /// The faults in the record tables of all groups.
-fn faults_of_records(pages: &Pages, assigned: &AssignedTables) -> Result<Vec<Fault>, StoreError> {
+fn faults_of_records(pages: &Pages, assigned: &AssignedTables) -> Result<Vec<Finding>, StoreError> {
     let codec = assigned.schema.codec;
     let mut all_faults = Vec::new();
     for (group, tables) in &assigned.groups {
@@ -300,8 +301,8 @@ fn fallback_fault(
     used: &Slot,
     log: &Log,
     newer: &Slot,
-    damage: &Fault,
-) -> Result<Fault, StoreError> {
+    damage: &Finding,
+) -> Result<Finding, StoreError> {
     let tables = read_tables(pages, newer.user)?.0;
     let newer_log = match log {
         Log::Named(own, _) => {
@@ -322,12 +323,12 @@ fn fallback_fault(
              silently. The older transaction has {older_entries} readable entries, and the newer \
              one still has {newer_entries}{}",
             newer.transaction,
-            damage.kind,
+            damage.facts,
             used.transaction,
             last.unwrap_or_default(),
         ),
     };
-    Ok(Fault { place: damage.place.clone(), ..Fault::new(Code::OLDER_COMMIT, kind) })
+    Ok(Finding { place: damage.place.clone(), ..Finding::new(Code::OLDER_COMMIT, kind) })
 }
 
 /// Counts the readable entries. Also returns the group and index of the last one.

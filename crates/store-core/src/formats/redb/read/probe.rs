@@ -29,7 +29,7 @@ fn search_among_files(
         _ => return found,
     };
     if may_be_other_log {
-        match search(pages, tables, &RedbSchema { schema: None, ..given.clone() }) {
+        match search(pages, tables, &given.without_schema()) {
             Ok(log) if !log.has_doubts() => return Ok(log),
             Err(error @ StoreError::Io(_)) => return Err(error),
             Ok(_) | Err(_) => {}

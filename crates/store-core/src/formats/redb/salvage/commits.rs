@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use crate::api::{RedbSchema, StoreError, fault_with_message};
+use crate::api::{RedbSchema, StoreError};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::commit::first_damage;
 use crate::formats::redb::format::{Geometry, Header, Slot};
@@ -21,7 +21,7 @@ use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::search::{refuse_unknown_records, search_named, split_groups};
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::{LOG_PAGE_NAME, TABLE_TREE, Table, read_tables, tables_in};
-use raftlog_model::{Code, Fault, GroupId, LogIndex, Order};
+use raftlog_model::{Code, Finding, GroupId, LogIndex};
 
 /// Read limit for finding the newest version of each table, as a multiple of the file size. The
 /// limit applies separately to log tables and record tables (term, vote and similar values). It is
@@ -36,7 +36,7 @@ pub struct FoundTables {
     /// The tables of an older commit.
     pub older: AssignedTables,
     /// Damage in the newest table list.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
     /// Groups that were renamed because their original names are lost.
     pub renamed_groups: BTreeSet<GroupId>,
     /// The surviving subtrees of a log table whose root page is damaged. Only filled in if the file
@@ -61,7 +61,7 @@ impl FoundTables {
 /// the newest first.
 pub fn commits(header: &Header) -> Vec<Slot> {
     let mut commits: Vec<Slot> = header.slots.into_iter().filter(Slot::is_readable).collect();
-    commits.order_by_key(|slot| Reverse(slot.transaction));
+    commits.sort_by_key(|slot| Reverse(slot.transaction));
     commits
 }
 
@@ -152,7 +152,7 @@ fn add_unassigned(assigned: &mut AssignedTables, tables: &[Table]) {
 fn no_log_error(
     pages: &Pages,
     newest: &Slot,
-    (tables, faults): (Vec<Table>, Vec<Fault>),
+    (tables, faults): (Vec<Table>, Vec<Finding>),
     error: StoreError,
 ) -> Result<StoreError, StoreError> {
     let damage = match faults.into_iter().next() {
@@ -229,7 +229,7 @@ fn has_damaged_root(pages: &Pages, table: &Table, buffer: PageBuffer) -> Result<
 /// succeeds, `older` is set to the newest version of each table.
 fn find_older_log(
     pages: &Pages,
-    (tables, faults): (&[Table], &[Fault]),
+    (tables, faults): (&[Table], &[Finding]),
     older: &mut Vec<Table>,
     given: &RedbSchema,
 ) -> Result<Option<AssignedTables>, StoreError> {
@@ -343,20 +343,20 @@ pub fn groups(found: &FoundTables) -> BTreeSet<GroupId> {
 }
 
 /// The fault for tables that were not found (R119).
-pub fn lost_tables_fault(count: u64) -> Fault {
+pub fn lost_tables_fault(count: u64) -> Finding {
     let found = match count {
         1 => "damage in the table list makes one table and its name unreadable".to_owned(),
         count => {
             format!("damage in the table list makes {count} tables and their names unreadable")
         }
     };
-    fault_with_message(Code::DAMAGED_DATABASE, found)
+    Finding::note(Code::DAMAGED_DATABASE, found)
 }
 
 /// The fault for a group that was renamed because its original name is lost (R119).
-pub fn lost_name_fault(group: &GroupId, layout: &Layout) -> Fault {
+pub fn lost_name_fault(group: &GroupId, layout: &Layout) -> Finding {
     let table = layout.logs.names.table(group).unwrap_or_default();
     let found =
         format!("the name of this log is lost; its table gets the name {}", table.escape_debug());
-    fault_with_message(Code::DAMAGED_DATABASE, found).in_group(group)
+    Finding::note(Code::DAMAGED_DATABASE, found).in_group(group)
 }

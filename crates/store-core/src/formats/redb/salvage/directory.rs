@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::api::{
     Choice, Entries, Format, LogSource, Names, RedbOrigin, RedbSchema, StoreError, StoreFile,
-    describe_group, fault_with_message,
+    describe_group,
 };
 use crate::formats::redb::directory::{
     HOLDS_OTHER_GROUPS, UnrelatedFiles, all_files_empty_error, group_of, names_of,
@@ -20,11 +20,11 @@ use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::RedbDirectorySink;
 use crate::new_store::{LogSink, Sealed, Target};
 use crate::salvage::{Remnant, Salvage, Salvaged, StateOrigin};
-use raftlog_model::{Code, Fault, GroupId, LogState, Place};
+use raftlog_model::{Code, Finding, GroupId, LogState, Place};
 use raftlog_vfs::{Fs, Held};
 
 /// A directory with one redb file for each group, some of them damaged.
-pub struct RedbDirectorySalvage {
+pub(crate) struct RedbDirectorySalvage {
     /// What is left of each group's file.
     contents_by_group: BTreeMap<GroupId, Contents>,
     /// The layout of the files.
@@ -34,7 +34,7 @@ pub struct RedbDirectorySalvage {
     files: Vec<StoreFile>,
     mended: Vec<Place>,
     /// Faults in headers or file sizes. A repair writes new files without them.
-    renewed: Vec<Fault>,
+    renewed: Vec<Finding>,
     unrelated: UnrelatedFiles,
     _locks: Vec<Option<Box<dyn Held>>>,
 }
@@ -54,7 +54,7 @@ impl RedbDirectorySalvage {
     /// # Errors
     /// The error of [`RedbSalvage::open`] if nothing is left of any file; `Ambiguous` if the files
     /// have different schemas.
-    pub fn open(
+    pub(crate) fn open(
         fs: &dyn Fs,
         files: Vec<(StoreFile, Option<Box<dyn Held>>)>,
         given: &RedbSchema,
@@ -182,7 +182,7 @@ fn state_without_entry(
     };
     salvaged.add_dropped(error.in_group(group));
     let found = format!("nothing can be read from {}", file.path.display());
-    salvaged.add_dropped(fault_with_message(Code::DAMAGED_DATABASE, found).in_group(group));
+    salvaged.add_dropped(Finding::note(Code::DAMAGED_DATABASE, found).in_group(group));
     Ok((state, salvaged))
 }
 
@@ -257,7 +257,7 @@ impl Salvage for RedbDirectorySalvage {
         all.find_map(Result::transpose).transpose()
     }
 
-    fn renewed(&self) -> &[Fault] {
+    fn renewed(&self) -> &[Finding] {
         &self.renewed
     }
 
@@ -265,7 +265,7 @@ impl Salvage for RedbDirectorySalvage {
         &self.mended
     }
 
-    fn left_out(&self) -> &[Fault] {
+    fn left_out(&self) -> &[Finding] {
         &self.unrelated.faults
     }
 

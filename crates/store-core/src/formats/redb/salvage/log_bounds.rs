@@ -16,7 +16,7 @@ pub struct Begin {
 
 impl Recovered {
     /// Number of known entries.
-    pub fn entry_count(&self) -> u64 {
+    pub(crate) fn entry_count(&self) -> u64 {
         self.known.runs.iter().map(|(range, _)| range.count()).fold(0, u64::saturating_add)
     }
 
@@ -30,7 +30,7 @@ impl Recovered {
     /// `is_bounded` says whether the caller already knows a lower bound for the first index. If it
     /// does not, and the row count does not give the first index for certain, then an entry before
     /// `first_live` is kept only if there is no hole between it and `first_live`.
-    pub fn find_begin(
+    pub(crate) fn find_begin(
         &mut self,
         first_live: Option<LogIndex>,
         rows: Option<u64>,
@@ -65,7 +65,7 @@ impl Recovered {
     }
 
     /// The bounds of a damaged log with so many `rows` and no holes, if one of its ends is intact.
-    pub fn bounds_by_rows(&self, rows: u64) -> Option<IndexRange> {
+    pub(crate) fn bounds_by_rows(&self, rows: u64) -> Option<IndexRange> {
         let known = &self.known;
         let (first, last, more) = (known.first()?, known.last()?, rows.checked_sub(1)?);
         let has_end = known.damaged.iter().all(|(_, end)| end.is_some_and(|end| end <= last));
@@ -88,7 +88,7 @@ impl Recovered {
     }
 
     /// Reports the missing entries. `rows` is the recorded row count, if known.
-    pub fn report_missing(&self, rows: Option<u64>, salvaged: &mut Salvaged) {
+    pub(crate) fn report_missing(&self, rows: Option<u64>, salvaged: &mut Salvaged) {
         let known = &self.known;
         let (first, last) = (known.first(), known.last());
         let hole = |from: LogIndex, end: LogIndex| IndexRange::new(from, end.previous()?);

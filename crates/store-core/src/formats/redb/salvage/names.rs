@@ -19,7 +19,7 @@ use crate::formats::redb::schema::{AssignedTables, GroupLog};
 use crate::formats::redb::schemas;
 use crate::formats::redb::search::as_log;
 use crate::formats::redb::tables::Table;
-use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, Order, SharedBytes, Term};
+use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, SharedBytes, Term};
 
 /// Limit on pairwise log comparisons. Logs that are still unmatched at the limit get new names.
 /// A file with more than 1,000 lost names can reach the limit.
@@ -66,7 +66,7 @@ pub fn complete_tables(
     }
     let listed: Vec<Table> = completed.newest.iter().chain(&completed.older).cloned().collect();
     let (mut found, _) = find_logs(unlisted, &listed, vec![form])?;
-    found.order_by_key(|log| std::cmp::Reverse(log.table.definition.rows));
+    found.sort_by_key(|log| std::cmp::Reverse(log.table.definition.rows));
     if form.key == KeyForm::Pair {
         found.truncate(1);
     }
@@ -289,7 +289,7 @@ impl NamedLogs<'_, '_> {
         for log in logs {
             parts.extend(self.log_and_range(&log.table)?);
         }
-        parts.order_by_key(|(_, range)| (range.first(), range.last()));
+        parts.sort_by_key(|(_, range)| (range.first(), range.last()));
         for pair in parts.windows(2) {
             let [(log, range), (next_log, next_range)] = pair else { continue };
             let shared = range.intersection(*next_range).map(IndexRange::last);

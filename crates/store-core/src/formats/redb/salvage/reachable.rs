@@ -14,7 +14,7 @@ use crate::formats::redb::salvage::old_pages::{children_of, find_checksums};
 use crate::formats::redb::schema::{AssignedTables, GroupLog};
 use crate::formats::redb::tables::LOG_PAGE_NAME;
 use crate::salvage::Salvaged;
-use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex};
+use raftlog_model::{Code, FaultKind, Finding, GroupId, IndexRange, LogIndex};
 
 /// Consecutive entries of one term in one leaf.
 pub type LeafRun = btree::LeafRun<Child>;
@@ -167,7 +167,7 @@ impl Search<'_> {
                     expected: "an entry whose index is its key".to_owned(),
                     found: "unreadable, or has a different index".to_owned(),
                 };
-                let fault = Fault::new(Code::UNDECODABLE, kind).at_index(index).in_group(group);
+                let fault = Finding::new(Code::UNDECODABLE, kind).at_index(index).in_group(group);
                 salvaged.add_dropped(fault.at(place));
             }
         }

@@ -14,7 +14,7 @@ use crate::formats::redb::salvage::{RedbSalvage, commits, correct};
 use crate::formats::redb::search::{Log, search};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::salvage::Salvage;
-use raftlog_model::{Fault, IndexRange, Place, Severity};
+use raftlog_model::{Finding, IndexRange, Place, Severity};
 use raftlog_vfs::{Fs, Held, OpenMode};
 
 /// A file in which single wrong bytes have been corrected.
@@ -27,7 +27,7 @@ pub struct Remains {
     pub has_last_commit: bool,
     pub mended: Vec<Place>,
     /// Faults in the header or the file size.
-    pub renewed: Vec<Fault>,
+    pub renewed: Vec<Finding>,
     pub lock: Option<Box<dyn Held>>,
 }
 
@@ -154,10 +154,10 @@ fn nothing_to_repair(path: &Path, has_doubts: bool) -> StoreError {
     let what = "there is nothing to repair: every checksum is valid, so the application wrote the \
         file this way";
     let (path, what) = (path.to_owned(), what.to_owned());
-    let way_out =
+    let next_step =
         "continue to use the file; with a layout file, raftlog can read more of it".to_owned();
     match has_doubts {
-        true => StoreError::Unsupported { path, what, way_out },
-        false => StoreError::Refused { path, what, way_out },
+        true => StoreError::Unsupported { path, what, next_step },
+        false => StoreError::Refused { path, what, next_step },
     }
 }

@@ -15,7 +15,7 @@ use crate::formats::redb::salvage::commits::tables_in_page;
 use crate::formats::redb::salvage::in_use::PagesInUse;
 use crate::formats::redb::salvage::old_pages::{LongPages, RecentChildren, children_of};
 use crate::formats::redb::tables::Table;
-use raftlog_model::Fault;
+use raftlog_model::Finding;
 
 /// Maximum number of old tables that are compared.
 const OLD_TABLES_MAX: usize = 1 << 16;
@@ -40,7 +40,7 @@ pub struct UnlistedTables<'p> {
 
 /// Collects the tables from every table list in the file, current or old. A table appears once for
 /// each root page it has had. Lists in the damaged pages reported in `faults` are skipped.
-pub fn listed_tables(pages: &Pages, faults: &[Fault]) -> Result<Vec<Table>, StoreError> {
+pub fn listed_tables(pages: &Pages, faults: &[Finding]) -> Result<Vec<Table>, StoreError> {
     let damaged = faults.iter().filter_map(|fault| fault.place.as_ref());
     let damaged: BTreeSet<u64> = damaged.map(|place| place.offset_bytes).collect();
     let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
@@ -90,7 +90,7 @@ impl<'p> UnlistedTables<'p> {
     pub fn read(
         pages: &'p Pages,
         newest: &Slot,
-        faults: &[Fault],
+        faults: &[Finding],
     ) -> Result<UnlistedTables<'p>, StoreError> {
         let (in_use, listed_tables) =
             (PagesInUse::read(pages, newest)?, listed_tables(pages, faults)?);

@@ -192,7 +192,8 @@ pub fn too_many_groups(pages: &Pages) -> StoreError {
             "the keys of its tables refer to more than {GROUPS_MAX} groups, which is the maximum \
              that raftlog reads"
         ),
-        way_out: "read it with the application that wrote it; it can still be backed up".to_owned(),
+        next_step: "read it with the application that wrote it; it can still be backed up"
+            .to_owned(),
     }
 }
 

@@ -22,7 +22,7 @@ use crate::formats::redb::search::unknown::{
 };
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::Words;
-use raftlog_model::{GroupId, Order};
+use raftlog_model::GroupId;
 
 /// The search without layouts, for a caller that needs a named codec.
 ///
@@ -42,7 +42,7 @@ pub fn search_named(
     } else {
         file.as_given(&options)?
     };
-    let is_codec_guessed = given.codec.is_none() && given.schema.is_none();
+    let is_codec_guessed = given.codec.is_none() && !given.has_schema();
     if is_codec_guessed {
         settle_look_alike(pages, &mut assigned)?;
     }
@@ -99,7 +99,7 @@ impl<'f> File<'f> {
         }
         // The encoding that fits the most rows wins. A ConfChange has the same bytes in etcd and in
         // raft-rs, and only raft-rs is written in Rust.
-        weak.order_by_key(|(codec, sample)| {
+        weak.sort_by_key(|(codec, sample)| {
             (sample.rows - sample.entries, *codec == ValueCodec::Protobuf(Flavor::Raftpb))
         });
         for (codec, sample) in &weak {

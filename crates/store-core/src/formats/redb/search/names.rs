@@ -5,7 +5,6 @@
 use std::borrow::Cow;
 
 use crate::api::Names;
-use raftlog_model::Order;
 
 /// Characters between the parts of a name.
 const SEPARATORS: [char; 3] = ['-', '.', '/'];
@@ -48,7 +47,7 @@ pub(super) fn possible_groups(name: &str) -> Vec<(&str, &str, &str)> {
         }
     }
     groups.retain(|(_, group, _)| *group != name);
-    groups.order_by_key(|(_, group, _)| std::cmp::Reverse(group.len()));
+    groups.sort_by_key(|(_, group, _)| std::cmp::Reverse(group.len()));
     groups
 }
 

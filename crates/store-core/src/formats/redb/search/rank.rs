@@ -105,7 +105,7 @@ impl NamedCandidate {
         };
         // These two codecs say nothing about the records, so whoever names one has not chosen to lose them.
         let says_nothing = |codec| matches!(codec, ValueCodec::JsonObject | ValueCodec::RaftLog);
-        if given.schema.is_some() || !given.codec.is_none_or(says_nothing) {
+        if given.has_schema() || !given.codec.is_none_or(says_nothing) {
             return Ok(named);
         }
         named.compare_with_entries(pages)?;

@@ -14,23 +14,25 @@ use crate::formats::redb::search::split_groups;
 use crate::formats::redb::tables::Table;
 use raftlog_model::{IndexRange, LogState};
 
-/// Begins the schema of a [`RedbSchema`] that holds the tables. That struct cannot get another field.
-const IN_SCHEMA: &str = "tables=";
+/// The tables of a log, as its FastLog records them.
+#[derive(PartialEq, Eq)]
+struct RecordedTables {
+    schema: &'static str,
+    layout: Layout,
+}
 
 /// The options that read a group with this `state` from its several tables of records, which no flag
 /// can name. `None` for any other group.
 pub fn recorded_tables(state: &LogState) -> Option<RedbSchema> {
     let layout = RedbNote::read(&state.note).layout.filter(|layout| layout.confs.len() > 1)?;
-    let name = schemas::named(state.schema.as_deref()?)?.name();
-    let json = serde_json::to_string(&(name, layout)).ok()?;
-    Some(RedbSchema { schema: Some(format!("{IN_SCHEMA}{json}")), ..RedbSchema::default() })
+    let schema = schemas::named(state.schema.as_deref()?)?.name();
+    Some(RedbSchema::of_layout(RecordedTables { schema, layout }))
 }
 
 /// The inverse of [`recorded_tables`].
 pub(super) fn in_schema(given: &RedbSchema) -> Option<(&'static Schema, Layout)> {
-    let json = given.schema.as_deref()?.strip_prefix(IN_SCHEMA)?;
-    let (name, layout): (String, Layout) = serde_json::from_str(json).ok()?;
-    Some((schemas::named(&name)?, layout))
+    let recorded: &RecordedTables = given.layout_as()?;
+    Some((schemas::named(recorded.schema)?, recorded.layout.clone()))
 }
 
 /// Divides `tables` into those of a log with this layout, and the others.

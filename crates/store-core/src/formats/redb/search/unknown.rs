@@ -166,7 +166,7 @@ fn error(pages: &Pages, table: &Table, names: &Names, found: &str) -> StoreError
              this way",
             table.describe()
         ),
-        way_out: format!(
+        next_step: format!(
             "to check or copy the rows without decoding them, use {flag} {} --redb-codec raw in place \
              of any other --redb flag",
             quoted(name.as_ref())

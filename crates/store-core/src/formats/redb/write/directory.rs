@@ -14,7 +14,7 @@ use raftlog_model::{Entry, GroupId, LogState};
 type OtherTables = Box<dyn Fn(&GroupId, &mut RedbSink) -> Result<(), StoreError> + Send + Sync>;
 
 /// A directory of redb files that is being written.
-pub struct RedbDirectorySink {
+pub(crate) struct RedbDirectorySink {
     schema: &'static Schema,
     names: Names,
     /// The file format of all files. If `None`, each file gets the format in which its group was
@@ -30,7 +30,7 @@ pub struct RedbDirectorySink {
 
 impl RedbDirectorySink {
     /// Creates an empty directory under the target's temporary name, for logs in `schema`.
-    pub fn create(
+    pub(crate) fn create(
         target: Target,
         schema: &'static Schema,
         (names, format): (Names, Option<RedbFormat>),

@@ -16,9 +16,10 @@ mod type_classes;
 #[cfg_attr(not(feature = "redb"), allow(unused))]
 mod writer;
 
-pub use directory::RedbDirectorySink;
+pub(crate) use directory::RedbDirectorySink;
 pub use table::TargetTable;
-pub use target_schema::{TargetSchema, refuse_group};
+pub use target_schema::TargetSchema;
+pub(crate) use target_schema::refuse_group;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,7 +36,7 @@ use crate::formats::redb::write::writer::{Writer, create_database};
 use crate::new_store::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_fastlog::EarlySync;
 use raftlog_model::{
-    AsEntryRef, Code, Entry, EntryRef, Fault, GroupId, IoError, LogIndex, LogState,
+    AsEntryRef, Code, Entry, EntryRef, Finding, GroupId, IoError, LogIndex, LogState,
 };
 use raftlog_vfs::{VfsFile, read_exact_at};
 
@@ -246,7 +247,7 @@ impl RedbSink {
             }
             Some((group, CurrentLog::Named(table, key, group_number, style))) => {
                 let fault = |kind| {
-                    let fault = Fault::new(Code::UNDECODABLE, kind).at_index(entry.index);
+                    let fault = Finding::new(Code::UNDECODABLE, kind).at_index(entry.index);
                     fault.at_term(entry.term).in_group(group)
                 };
                 let (start, values) = (transaction.values.len(), &mut transaction.values);

@@ -26,7 +26,7 @@ pub struct TargetSchema<'p> {
 
 /// Refuses a group that the target cannot hold. If the target has one file per group, `files` is
 /// the pattern for the file names.
-pub fn refuse_group(
+pub(crate) fn refuse_group(
     (schema, files): (&'static Schema, Option<&Names>),
     target: &Path,
     (group, state): (&GroupId, &LogState),
@@ -177,9 +177,9 @@ impl TargetSchema<'_> {
         self.refused(what, "give groups and entries in ascending order")
     }
 
-    /// The error for a refused group or entry. `way_out` says what to do about it.
-    pub fn refused(self, what: String, way_out: &str) -> StoreError {
+    /// The error for a refused group or entry. `next_step` says what to do about it.
+    pub fn refused(self, what: String, next_step: &str) -> StoreError {
         let path = self.path.to_owned();
-        StoreError::Refused { path, what, way_out: way_out.to_owned() }
+        StoreError::Refused { path, what, next_step: next_step.to_owned() }
     }
 }

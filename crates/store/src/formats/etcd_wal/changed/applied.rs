@@ -11,7 +11,7 @@ use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::{Change, revision_of};
-use raftlog_model::{EntryKind, Finding, LogIndex, Rule, Severity};
+use raftlog_model::{Code, EntryKind, Finding, LogIndex, Severity};
 
 /// So many puts are looked for in the store. One that it lacks is enough.
 const PUTS_MAX: usize = 1 << 10;
@@ -42,7 +42,7 @@ pub fn changed_applied_index(
             "the applied index of the key-value store is damaged: it is {applied}, but the log \
              ends at {last}, and the store is missing the write of entry {lacking}"
         );
-        let finding = Finding::note(Rule::DAMAGED_DATABASE, found).as_severity(Severity::Error);
+        let finding = Finding::note(Code::DAMAGED_DATABASE, found).as_severity(Severity::Error);
         finding.at(place_of(&database.path()))
     }))
 }

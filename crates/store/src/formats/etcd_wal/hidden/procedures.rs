@@ -6,7 +6,7 @@ use crate::api::place_of;
 use crate::formats::etcd_wal::hidden::LogDirectories;
 use crate::io::shell::quoted_path;
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Word};
-use raftlog_model::{Finding, Rule, Severity};
+use raftlog_model::{Code, Finding, Severity};
 
 const MOVE_LOG: &str = "move-log";
 const CHOOSE_LOG: &str = "choose-log";
@@ -100,7 +100,7 @@ impl LogDirectories<'_> {
     fn error(self, found: String, procedure: Procedure) -> Finding {
         let verify = [Word::Shell("raftlog verify ".to_owned()), Word::Node(self.node.to_owned())];
         let procedure = procedure.step("before etcd starts with --wal-dir, check again", verify);
-        Finding::note(Rule::HARMFUL_START, found)
+        Finding::note(Code::HARMFUL_START, found)
             .as_severity(Severity::Error)
             .at(place_of(self.usual))
             .with_remedy(raftlog_model::Remedy::from(procedure.local()))

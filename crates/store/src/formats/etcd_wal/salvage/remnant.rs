@@ -16,7 +16,7 @@ use crate::io::sparse_index::FilePosition;
 use crate::salvage::{Remnant, Salvaged, StateOrigin};
 use crate::target::{PartialTarget, Sealed, Target};
 use raftlog_model::{
-    Code, GroupId, IndexRange, LogId, LogIndex, Order, Place, SharedBytes, SnapshotNote, Term,
+    Code, GroupId, IndexRange, LogId, LogIndex, Place, SharedBytes, SnapshotNote, Term,
 };
 use raftlog_vfs::Fs;
 
@@ -68,7 +68,7 @@ impl WholeLog {
         // A fault with an index reports a hole, at the position of the intact entry after it.
         let damage = self.salvaged.dropped.iter().filter(|it| is_damage(it) && it.index.is_none());
         let mut losses = Vec::from_iter(damage.filter_map(|it| self.store.position_of_fault(it)));
-        losses.order();
+        losses.sort();
         losses
     }
 

@@ -62,7 +62,7 @@ fn a_segment_name_with_a_wrong_index_is_reported() {
     // index 2 and there is a snapshot through 3, etcd skips the first segment and misses entries.
     let low = build(2).open();
     assert_eq!(faults(&low), [misnamed]);
-    let text = low.opening_faults()[0].kind.to_string();
+    let text = low.opening_findings()[0].facts.to_string();
     assert!(
         text.contains("gives 2 as its first index") && text.contains("records indicate 7"),
         "{text}"
@@ -221,7 +221,7 @@ fn a_repair_starts_after_a_snapshot_and_ends_at_the_next_damage() {
         let entries = salvage.entries(&GroupId::Unnamed).unwrap();
         let indexes: Vec<u64> = entries.map(|one| one.unwrap().entry.index.0).collect();
         let faults = result.dropped.iter().chain(salvage.left_out());
-        let messages = faults.map(|fault| fault.kind.to_string()).collect::<String>();
+        let messages = faults.map(|fault| fault.facts.to_string()).collect::<String>();
         let bounds = (indexes.first().copied(), indexes.last().copied());
         (bounds, result.open_begin, result.open_end.map(|at| at.map(|at| at.0)), messages)
     };
@@ -322,7 +322,7 @@ fn sectors_of_zeros_distinguish_torn_writes_from_damage() {
     followed.state(1, 4);
     let store = followed.open();
     assert_eq!(faults(&store), [DAMAGE]);
-    assert!(store.opening_faults()[0].kind.to_string().contains("etcd would silently truncate"));
+    assert!(store.opening_findings()[0].facts.to_string().contains("etcd would silently truncate"));
     // A flipped bit does not create a sector of zeros.
     let (mut flipped, _) = build();
     flipped.bytes()[3000] ^= 1;
@@ -373,7 +373,7 @@ fn a_damaged_entry_is_reported_at_its_index_and_the_others_are_read() {
     let mut wanted = expected(&[(1..=3, 1), (5..=8, 1)]);
     wanted.insert(3, None);
     assert_eq!(log(&store), wanted);
-    assert_eq!(store.opening_faults()[0].place.as_ref().unwrap().offset_bytes, at as u64);
+    assert_eq!(store.opening_findings()[0].place.as_ref().unwrap().offset_bytes, at as u64);
 }
 
 #[test]

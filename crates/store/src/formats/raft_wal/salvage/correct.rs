@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use crate::api::{StoreError, fault_with_message, io_error};
+use crate::api::{StoreError, io_error};
 use crate::containers::bolt::mend_metas;
 use crate::formats::raft_wal::format::{FrameHeader, HEADER_BYTES};
 use crate::formats::raft_wal::frames::{Batch, Frames, Position};
@@ -15,7 +15,7 @@ use crate::formats::raft_wal::meta::{SegmentList, read_meta};
 use crate::io::window::Source;
 use crate::salvage::CorrectedView;
 use raftlog_model::bytes::{crc32c_resumed, crc32c_wrong_byte};
-use raftlog_model::{Code, Fault, Place, Severity};
+use raftlog_model::{Code, Finding, Place, Severity};
 use raftlog_vfs::OpenMode;
 
 /// Length of a frame header. A commit consists only of a header.
@@ -52,14 +52,14 @@ impl Budget {
     }
 
     /// The warning about batches that were not searched; `None` if the budget sufficed.
-    pub fn into_warning(self) -> Option<Fault> {
+    pub fn into_warning(self) -> Option<Finding> {
         let (place, count) = self.skipped?;
         let found = format!(
             "so many batches are damaged that the search for wrong frame headers reached its \
              limit.\nBatches that were not searched, and may have only one wrong byte: {count}. \
              Keep the source"
         );
-        Some(fault_with_message(Code::DAMAGE, found).at(place).as_severity(Severity::Warning))
+        Some(Finding::note(Code::DAMAGE, found).at(place).as_severity(Severity::Warning))
     }
 }
 

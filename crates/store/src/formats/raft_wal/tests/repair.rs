@@ -10,7 +10,9 @@ fn a_repair_keeps_the_entries_before_the_damage_and_reports_missing_ones() {
     let salvage = |sealed_bytes: &[u8], tail_bytes: Option<&[u8]>| {
         let segments = [(sealed.info(), Some(sealed_bytes)), (tail.info(), tail_bytes)];
         let fs = directory(&segments);
-        let salvage = RaftWalSalvage::open(&fs, Path::new(DIR), None).expect("opened");
+        let salvage =
+            RaftWalSalvage::open_watched(&fs, Path::new(DIR), None, None, &mut crate::unwatched)
+                .expect("opened");
         let entries = salvage.entries(&GroupId::Unnamed).expect("the group");
         let indexes: Vec<u64> =
             entries.map(|located| located.expect("sound").entry.index.0).collect();
@@ -58,7 +60,9 @@ fn damage_in_deleted_entries_loses_nothing() {
     // Entries 31 to 40 were deleted at the beginning of the segment.
     let deleted = SegmentInfo { min_index: 41, ..tail.info() };
     let fs = directory(&[(deleted, Some(&bytes))]);
-    let salvage = RaftWalSalvage::open(&fs, Path::new(DIR), None).expect("opened");
+    let salvage =
+        RaftWalSalvage::open_watched(&fs, Path::new(DIR), None, None, &mut crate::unwatched)
+            .expect("opened");
     let salvaged = salvage.salvaged(&GroupId::Unnamed);
     assert_eq!((&salvaged.missing[..], salvaged.open_end), (&[][..], None));
     assert_eq!(salvaged.dropped_total, 1);
@@ -81,7 +85,9 @@ fn with_uncorrectable_batches(uncorrectable: usize) -> Arc<dyn Fs> {
 #[test]
 fn small_batches_that_cannot_be_corrected_do_not_end_the_search() {
     let fs = with_uncorrectable_batches(16);
-    let salvage = RaftWalSalvage::open(&fs, Path::new(DIR), None).expect("opened");
+    let salvage =
+        RaftWalSalvage::open_watched(&fs, Path::new(DIR), None, None, &mut crate::unwatched)
+            .expect("opened");
     assert_eq!((salvage.mended().len(), salvage.left_out().len()), (1, 0));
 }
 
@@ -89,8 +95,8 @@ fn small_batches_that_cannot_be_corrected_do_not_end_the_search() {
 fn the_search_for_wrong_bytes_can_be_stopped() {
     let (fs, clock) = (with_uncorrectable_batches(1), raftlog_vfs::sim::SimClock::new());
     let (options, stop) = (crate::api::OpenOptions::default(), &mut |_| ControlFlow::Break(()));
-    let opened = crate::open::open_damaged(&fs, &clock, Path::new(DIR), &options, stop);
-    assert!(matches!(opened, Err(StoreError::Stopped)));
+    let opened = crate::DamagedStore::open(&fs, &clock, Path::new(DIR), &options, stop);
+    assert!(matches!(opened.map_err(StoreError::from), Err(StoreError::Stopped)));
 }
 
 #[test]

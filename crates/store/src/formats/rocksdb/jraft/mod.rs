@@ -4,9 +4,9 @@ mod snapshot;
 
 use std::path::{Path, PathBuf};
 
-use crate::api::{StoreFile, fault_with_expected, place_of};
+use crate::api::{StoreFile, place_of};
 use crate::formats::rocksdb::procedures::{delete_text_logs, is_text_log};
-use raftlog_model::{Code, Fault, Finding, GroupId, Rule};
+use raftlog_model::{Code, Finding, GroupId};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 pub(super) use snapshot::SnapshotFolder;
@@ -40,14 +40,14 @@ pub(super) fn vote_file(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
 
 /// The fault for a group that has lost the file with its term and vote. `None` if only the log
 /// directory `dir` was copied out of the group's directory.
-pub(super) fn missing_vote_fault(fs: &dyn Fs, dir: &Path, is_expected: bool) -> Option<Fault> {
+pub(super) fn missing_vote_fault(fs: &dyn Fs, dir: &Path, is_expected: bool) -> Option<Finding> {
     let group = parent_of(dir);
     let folder = VOTE_FOLDERS.into_iter().find(|name| fs.metadata(&group.join(name)).is_ok());
     let folder = folder.or(is_expected.then_some("meta-data"))?;
     let message = format!(
         "{folder}/{VOTE} is missing: the node has lost its term and its vote, and may vote twice"
     );
-    let fault = fault_with_expected(Code::MISSING_TERM, message, "term and vote", None);
+    let fault = Finding::expecting(Code::MISSING_TERM, message, "term and vote", None);
     let fault = fault.at(place_of(&group.join(folder).join(VOTE)));
     dir.ends_with("log").then(|| fault.in_group(&GroupId::Unnamed))
 }
@@ -66,7 +66,7 @@ pub(super) fn text_log_note(files: &[StoreFile]) -> Option<Finding> {
          be deleted",
         bytes as f64 / f64::from(1 << 20)
     );
-    let note = Finding::note(Rule::WASTED_SPACE, found).at(place_of(&largest.path));
+    let note = Finding::note(Code::WASTED_SPACE, found).at(place_of(&largest.path));
     let remedy = delete_text_logs(parent_of(&largest.path), files.iter().map(|it| it.path.clone()));
     (bytes >= TEXT_BYTES_MIN).then(|| note.with_remedy(remedy))
 }

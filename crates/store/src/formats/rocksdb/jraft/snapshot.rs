@@ -22,7 +22,7 @@ use crate::io::files::{bytes_at, metadata};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Obstacle, Rejoin, Remedy};
 use raftlog_model::{
-    Finding, GroupId, LogIndex, Order, Rule, Server, Severity, SnapshotNote, Suffrage, Term,
+    Code, Finding, GroupId, LogIndex, Server, Severity, SnapshotNote, Suffrage, Term,
 };
 use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of};
 
@@ -68,7 +68,7 @@ impl SnapshotFolder {
                 None => {}
             }
         }
-        numbered.order();
+        numbered.sort();
         let needs_snapshot = first > LogIndex(1) || !has_entries;
         let remedy = match needs_snapshot {
             true => Remedy::Rejoin(Rejoin::default()),
@@ -106,7 +106,7 @@ impl SnapshotFolder {
                 false => ("starts from its log", Severity::Warning),
             };
             let found = format!("{META} is {what}, so SOFAJRaft skips this snapshot and {effect}");
-            let fault = Finding::note(Rule::BROKEN_SNAPSHOT, found).at(place_of(&path));
+            let fault = Finding::note(Code::BROKEN_SNAPSHOT, found).at(place_of(&path));
             self.faults.push(fault.as_severity(severity).with_remedy(self.remedy.clone()));
             return Ok(false);
         };
@@ -135,7 +135,7 @@ impl SnapshotFolder {
         let found = format!(
             "the snapshot's file {name} {what}: SOFAJRaft does not start if it cannot load its snapshot"
         );
-        let fault = Finding::note(Rule::BROKEN_SNAPSHOT, found).at(place_of(file));
+        let fault = Finding::note(Code::BROKEN_SNAPSHOT, found).at(place_of(file));
         fault.in_group(&GroupId::Unnamed).with_remedy(self.remedy.clone())
     }
 
@@ -172,7 +172,7 @@ fn stray_fault(path: PathBuf) -> Finding {
         "SOFAJRaft does not start (\"NumberFormatException\") while a name in this folder begins \
          with {PREFIX} and does not end with a number"
     );
-    let fault = Finding::note(Rule::STRAY_FILES, found).at(place_of(&path));
+    let fault = Finding::note(Code::STRAY_FILES, found).at(place_of(&path));
     let remedy = Remedy::MoveAway(Obstacle::SnapshotCopy, vec![path]);
     fault.as_severity(Severity::Error).with_remedy(remedy)
 }
@@ -184,7 +184,7 @@ fn gap_fault(folder: &Path, before: LogIndex, reaches: Option<LogIndex>) -> Find
     };
     let message = format!("the log begins after {before}, but {found}: SOFAJRaft does not start");
     let (expected, found) = (format!("a snapshot up to {before} or later"), None);
-    Finding::expecting(Rule::GAP_AFTER_SNAPSHOT, message, expected, found)
+    Finding::expecting(Code::GAP_AFTER_SNAPSHOT, message, expected, found)
         .at(place_of(folder))
         .with_remedy(restore_snapshot())
 }

@@ -22,7 +22,6 @@ use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::rows::Sampled;
 use crate::formats::redb::types::Type;
 use crate::formats::redb::words::Words;
-use raftlog_model::Order;
 
 /// Terms stay far below this, and times in seconds above it.
 pub const TERM_END: u64 = 1 << 30;
@@ -281,7 +280,7 @@ impl Numbers {
                 && probes.iter().copied().chain(rows.all()).all(|row| rows.is_index(field, row))
         };
         let mut indexes: Vec<Field> = all.iter().filter(is_index).cloned().collect();
-        indexes.order_by_key(rank);
+        indexes.sort_by_key(rank);
         // A small number reads the same as a u64, a u32 and a varint. The widest is the program's.
         let best = indexes.first().map(|field| (Family::of(field), width(field)));
         indexes.retain(|field| {
@@ -323,7 +322,7 @@ impl Numbers {
         let mut candidates: Vec<Candidate> = all.iter().filter_map(candidate).collect();
         let is_like_index =
             |field: &Field| indexes.iter().any(|index| Family::of(index) == Family::of(field));
-        candidates.order_by_cached_key(|it| {
+        candidates.sort_by_cached_key(|it| {
             (!it.field.is_named() && !is_like_index(&it.field), rank(&it.field))
         });
         Numbers { all, candidates, indexes }
@@ -384,7 +383,7 @@ impl Numbers {
             // A program has no other reason to keep such a number outside its encoded entry.
             possible.retain(|it| is_own_member(&it.field) || it.clearly_rises(rows));
         }
-        possible.order_by_key(|it| {
+        possible.sort_by_key(|it| {
             let is_rising = it.clearly_rises(rows);
             (
                 !is_rising,

@@ -13,7 +13,7 @@ use crate::formats::redb::described::find::vote::{Context, USUAL_ID_MAX, lone_it
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, Words, topic};
-use raftlog_model::{LogIndex, Order, Term};
+use raftlog_model::{LogIndex, Term};
 
 /// Versions and node ids are small numbers too, so only a higher one says something by its value.
 pub const TELLING_INDEX_MIN: u64 = 4;
@@ -121,7 +121,7 @@ impl Log<'_> {
             }
             Topic::First => [Some(only(Role::FirstIndex)?), None, None],
             Topic::Next => [Some(only(Role::NextIndex)?), None, None],
-            // Until a log is purged, its length is also its last index. The way back then asks.
+            // Until a log is purged, its length is also its last index. The rollback then asks.
             Topic::Count => {
                 let (field, _) = id.index?;
                 let all =
@@ -372,7 +372,7 @@ impl Log<'_> {
         let mut lone = lone_items(row, context, is_number);
         // A byte from 48 to 57 is also a digit, but a log that reaches so far has committed more than 9 entries.
         if topic == Topic::Commit && row.value.len() == 1 && self.ends.bounds.is_some() {
-            lone.order_by_key(|item| Family::of(&item.field) != self.context.family);
+            lone.sort_by_key(|item| Family::of(&item.field) != self.context.family);
         }
         let lone = lone.iter().filter(|_| !is_counter).map(|item| match is_term {
             true => Id { term: number(item), ..Id::default() },
@@ -480,7 +480,7 @@ impl Log<'_> {
         let is_conf_state =
             |item: &Item| matches!(&item.value, Value::Bytes(bytes) if has_voters(bytes).is_some());
         let mut all = whole_parses(row);
-        all.order_by_key(|parse| {
+        all.sort_by_key(|parse| {
             let is_narrow =
                 parse.items.iter().any(|item| item.width().is_some_and(|width| width < 8));
             // A 1 in the middle of an id is more likely a node than the tag of an `Option`.

@@ -44,7 +44,7 @@ use crate::formats::redb::search::several_logs;
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::{Topic, Words, boundary_of, topic};
-use raftlog_model::{GroupId, IndexRange, LogIndex, Order, Term};
+use raftlog_model::{GroupId, IndexRange, LogIndex, Term};
 
 pub use raft_rs::unlisted_records;
 pub use unread::{Lacks, place_of_purge_mark, places_of_vote, unread_by};
@@ -100,7 +100,7 @@ impl Hint {
             tables.iter().any(|it| Names::of_pattern(name).group(&it.name).is_some())
         };
         let logs = given.group_pattern.as_deref().or(given.logs_table.as_deref());
-        (may_have_layout && given.schema.is_none() && given.conf_table.iter().all(exists))
+        (may_have_layout && !given.has_schema() && given.conf_table.iter().all(exists))
             .then(|| Hint { logs: logs.map(Names::of_pattern), codec: given.codec })
     }
 }
@@ -224,7 +224,7 @@ fn ranked(
         }
         found.extend(scored.filter(|it| takes_unproven || it.signs.prove_log()));
     }
-    found.order_by_key(|it| std::cmp::Reverse(it.signs.score()));
+    found.sort_by_key(|it| std::cmp::Reverse(it.signs.score()));
     Ok(found)
 }
 
@@ -260,7 +260,7 @@ fn candidates(
             }
         }
     }
-    found.order_by_key(|candidate| std::cmp::Reverse(candidate.names()));
+    found.sort_by_key(|candidate| std::cmp::Reverse(candidate.names()));
     found.truncate(CANDIDATES_MAX);
     Ok(found)
 }
@@ -291,7 +291,7 @@ pub fn possible_logs(pages: &Pages, tables: &[Table]) -> Result<Vec<String>, Sto
     let mut names: Vec<&String> =
         tables.iter().filter(says_log).filter(has_lost_root).map(|it| &it.name).collect();
     let mut found = ranked((pages, tables), &rows, (&Hint::default(), true))?;
-    found.order_by_key(|it| !it.signs.prove_log());
+    found.sort_by_key(|it| !it.signs.prove_log());
     // An empty log may be in the table of its records, unless one row there has all entries.
     let has_entries_in_row = rows.iter().any(|row| {
         row.topic.is_none() && Words::of(row.name.as_bytes()).says_log() && !row.is_blank()
@@ -503,7 +503,7 @@ fn examine(
     let mut records: Records = layout.records.drain(..).map(by_place).collect();
     // Small numbers read the same in several forms, so the group with the most bytes decides.
     let mut by_bytes: Vec<_> = groups.iter().zip(&votes).collect();
-    by_bytes.order_by_key(|(group, votes)| std::cmp::Reverse(group.term_bytes(votes)));
+    by_bytes.sort_by_key(|(group, votes)| std::cmp::Reverse(group.term_bytes(votes)));
     let has_protobuf_entries = matches!(codec, Some(ValueCodec::Protobuf(_)));
     let mut mark_readings = Vec::new();
     let with_values =
@@ -615,7 +615,7 @@ fn shown_groups<'r>(
             rows: own.collect(),
         });
     }
-    groups.order_by_key(|group| group.sample.is_empty());
+    groups.sort_by_key(|group| group.sample.is_empty());
     Ok(groups)
 }
 

@@ -19,7 +19,7 @@ use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::records::value_words;
 use crate::formats::redb::words::{Topic, Words};
-use raftlog_model::{IndexRange, Order};
+use raftlog_model::IndexRange;
 
 /// Most clusters number their nodes from 1. A higher number may be a commit index as well.
 pub const USUAL_ID_MAX: u64 = 15;
@@ -171,7 +171,7 @@ impl Votes {
             };
             let others = || rows().filter(|(other, _)| *other != at);
             let mut named: Vec<_> = others().filter(|(_, row)| row.is_named_for_vote()).collect();
-            named.order_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
+            named.sort_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
             votes.add_vote(&named, claim.term.unwrap_or_default(), context);
             let table = rows().nth(at).map(|(_, row)| &row.table.name);
             // A group that has not voted may lack the row that the other groups have.
@@ -287,9 +287,9 @@ fn term_rows<'r>(
     };
     let mut wanted: Vec<_> =
         rows.iter().copied().enumerate().filter(|(_, it)| is_wanted(it)).collect();
-    wanted.order_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
+    wanted.sort_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
     let mut found: Vec<_> = wanted.into_iter().take(TRIED_ROWS_MAX).filter_map(read).collect();
-    found.order_by_key(|it| (std::cmp::Reverse(Standing::of(it.row)), it.claim.doubt.is_some()));
+    found.sort_by_key(|it| (std::cmp::Reverse(Standing::of(it.row)), it.claim.doubt.is_some()));
     found
 }
 
@@ -349,7 +349,7 @@ fn in_family<T>(mut all: Vec<(Family, T)>, context: Context) -> Vec<(Family, T)>
     if all.iter().any(|(family, _)| is_own(*family)) {
         all.retain(|(family, _)| is_own(*family) || *family == Family::Tree(Syntax::Json));
     }
-    all.order_by_key(|(family, _)| {
+    all.sort_by_key(|(family, _)| {
         (*family != Family::Tree(Syntax::Json), matches!(family, Family::Tree(_)), *family)
     });
     all
@@ -445,7 +445,7 @@ fn lone_vote(row: &Small<'_>, context: Context) -> Option<Claim> {
     if all.iter().any(is_small) {
         all.retain(is_small);
     }
-    all.order_by_key(|item| (!item.is_optional, item.width().is_some_and(|width| width < 4)));
+    all.sort_by_key(|item| (!item.is_optional, item.width().is_some_and(|width| width < 4)));
     let best = all.first()?;
     let is_rival = |it: &&Item| {
         it.value != best.value && (best.value != Value::None || it.value != Value::Number(0))

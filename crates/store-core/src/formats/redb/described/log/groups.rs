@@ -15,7 +15,7 @@ use crate::formats::redb::search::{GROUPS_MAX, too_many_groups};
 use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
 use crate::formats::redb::types::TableTypes;
 use crate::formats::redb::words::is_for_records;
-use raftlog_model::{Fault, GroupId, StableMap, StableValue};
+use raftlog_model::{Finding, GroupId, StableMap, StableValue};
 
 #[derive(Clone, Debug, Default)]
 pub struct Group {
@@ -34,12 +34,12 @@ pub struct Found {
     /// The name of each table with rows that the layout does not name, and how many these are.
     pub others: Vec<(String, u64)>,
     /// The damage in pages with records.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Finding>,
 }
 
 fn refused(pages: &Pages, what: String) -> StoreError {
-    let way_out = "correct the layout file, or omit --redb-layout".to_owned();
-    StoreError::Refused { path: pages.path().to_path_buf(), what, way_out }
+    let next_step = "correct the layout file, or omit --redb-layout".to_owned();
+    StoreError::Refused { path: pages.path().to_path_buf(), what, next_step }
 }
 
 /// The types of the tables that go with the log: those that the layout names, and empty ones that may

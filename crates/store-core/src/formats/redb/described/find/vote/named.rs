@@ -5,7 +5,6 @@ use crate::formats::redb::described::find::parts::{Leaf, named_leaves};
 use crate::formats::redb::described::find::vote::{Claim, Context, LOOSE_NAME};
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, is_exact, topic};
-use raftlog_model::Order;
 
 fn has_exact_name(leaf: &Leaf) -> bool {
     leaf.path.last().is_some_and(|name| is_exact(name))
@@ -45,7 +44,7 @@ impl Members {
                 && !self.is_of_log_id(it)
         };
         let mut terms: Vec<&Leaf> = self.0.iter().filter(is_term).collect();
-        terms.order_by_key(|it| (!has_exact_name(it), it.path.len(), !it.name().is("currentterm")));
+        terms.sort_by_key(|it| (!has_exact_name(it), it.path.len(), !it.name().is("currentterm")));
         terms
     }
 
@@ -61,7 +60,7 @@ impl Members {
     fn vote(&self, row: &Small<'_>) -> Option<(&Leaf, Option<String>)> {
         let mut named: Vec<_> =
             self.values().filter(|it| it.name().topic() == Some(Topic::Vote)).collect();
-        named.order_by_key(|it| !has_exact_name(it));
+        named.sort_by_key(|it| !has_exact_name(it));
         let is_node = |it: &&Leaf| {
             let is_in_vote = row.topic == Some(Topic::Vote) || it.path.len() > 1;
             it.name().says_node() && is_in_vote && !self.is_of_log_id(it)

@@ -12,7 +12,6 @@ use crate::formats::redb::described::find::vote::{
 };
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::records::candidate_of;
-use raftlog_model::Order;
 
 /// A reading of term and vote by their positions.
 struct Shaped {
@@ -252,7 +251,7 @@ pub(super) fn by_shape(row: &Small<'_>, context: Context) -> Option<Claim> {
         && !all.iter().any(|(family, _)| is_framed(family))
         && parses(row).iter().any(|parse| is_framed(&parse.family));
     let mut all: Vec<Shaped> = in_family(all, context).into_iter().map(|(_, it)| it).collect();
-    all.order_by_key(|it| {
+    all.sort_by_key(|it| {
         let is_of_openraft = it.shape == Shape::Granted && context.has_leader == Some(true);
         let is_blank_id = it.node.value == Value::Number(0) && it.shape == Shape::Optional;
         let is_message = Family::of(&it.node.field) == Some(Family::Protobuf);

@@ -12,7 +12,7 @@ use crate::formats::redb::described::newest_vote::has_newest_vote;
 use crate::formats::redb::described::parts::Part;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::{Records, value_of, value_words};
-use crate::formats::redb::described::way_back::{Lookup, Obstacle, Returning};
+use crate::formats::redb::described::rollback::{Lookup, Obstacle, Returning};
 use crate::formats::redb::note::{RedbNote, ends_of};
 use crate::formats::redb::other_tables::stale::Change;
 use crate::formats::redb::types::Type;

@@ -19,7 +19,7 @@ use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Ro
 use crate::formats::redb::described::log::Found;
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::described::records::Records;
-use crate::formats::redb::described::way_back::update::Update;
+use crate::formats::redb::described::rollback::update::Update;
 use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::{InFastLog, RedbNote};
 use crate::formats::redb::other_tables::{StateFile, Whereabouts};

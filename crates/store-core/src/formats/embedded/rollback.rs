@@ -19,10 +19,10 @@ use crate::codec::ValueCodec;
 use crate::codec::raft_protobuf::snapshot_metadata;
 use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
+use crate::formats::embedded::rollback::named::Returning;
+use crate::formats::embedded::rollback::old_records::{NewRecord, OldRecords};
+use crate::formats::embedded::rollback::rows::Rows;
 use crate::formats::embedded::rows::{read_entry, with_lookup};
-use crate::formats::embedded::way_back::named::Returning;
-use crate::formats::embedded::way_back::old_records::{NewRecord, OldRecords};
-use crate::formats::embedded::way_back::rows::Rows;
 use crate::formats::embedded::{
     GroupLayout, KeyRole, NamedKey, Record, RedbTables, Siblings, is_new_group,
 };
@@ -40,10 +40,10 @@ use raftlog_vfs::parent_of;
 
 pub use named::with_hashicorp_keys;
 
-/// A FastLog whose entries and records are those that a redb reader will find after the way back.
+/// A FastLog whose entries and records are those that a redb reader will find after the rollback.
 /// What cannot be written in the program's codec is refused while it is read, and so before a target
 /// is created. Groups that belong to no redb schema are shown unchanged.
-pub struct WayBack<'s> {
+pub struct Rollback<'s> {
     store: &'s dyn Store,
     tables: RedbTables,
     instructions: Instructions,
@@ -81,12 +81,12 @@ struct Refusals {
 }
 
 impl Refusals {
-    fn refused(&self, what: &str, way_out: &str) -> StoreError {
+    fn refused(&self, what: &str, next_step: &str) -> StoreError {
         let what = match self.group {
             GroupId::Unnamed => what.to_owned(),
             _ => format!("{}: {what}", describe_group(&self.group)),
         };
-        StoreError::Refused { path: self.dir.clone(), what, way_out: way_out.to_owned() }
+        StoreError::Refused { path: self.dir.clone(), what, next_step: next_step.to_owned() }
     }
 
     /// The error for something that a program has written, but its redb schema cannot hold.
@@ -98,9 +98,9 @@ impl Refusals {
     }
 }
 
-impl<'s> WayBack<'s> {
+impl<'s> Rollback<'s> {
     /// Shows `store` for a redb target with these options.
-    pub fn new(store: &'s dyn Store, target: &SinkOptions) -> WayBack<'s> {
+    pub fn new(store: &'s dyn Store, target: &SinkOptions) -> Rollback<'s> {
         let given = &target.redb;
         let tables = RedbTables {
             schema: target.redb_schema.clone(),
@@ -110,7 +110,7 @@ impl<'s> WayBack<'s> {
         };
         let instructions =
             Instructions { layout: LogLayout::given_in(given), ..Default::default() };
-        WayBack {
+        Rollback {
             store,
             tables,
             instructions,
@@ -126,8 +126,8 @@ impl<'s> WayBack<'s> {
 
     /// Follows `instructions` in place of a layout in the options.
     #[doc(hidden)]
-    pub fn following(self, instructions: Instructions) -> WayBack<'s> {
-        WayBack { omits_snapshots: !instructions.accepts_documented_keys, instructions, ..self }
+    pub fn following(self, instructions: Instructions) -> Rollback<'s> {
+        Rollback { omits_snapshots: !instructions.accepts_documented_keys, instructions, ..self }
     }
 
     /// The state of a group in FastLog, with what the other groups show about its tables and keys.
@@ -223,10 +223,10 @@ impl<'s> WayBack<'s> {
         }
         for key in keys {
             let layout = GroupLayout::in_store(&state, self.store, group);
-            let way_out = "omit that --redb-key, and add the field to the layout file for --redb-layout, or \
+            let next_step = "omit that --redb-key, and add the field to the layout file for --redb-layout, or \
                  use `export_to` (adapters only)";
             let applied = key.apply(&mut state, layout, file.as_deref());
-            applied.map_err(|what| self.refusals(group).refused(&what, way_out))?;
+            applied.map_err(|what| self.refusals(group).refused(&what, next_step))?;
         }
         Ok(state)
     }
@@ -264,7 +264,7 @@ impl<'s> WayBack<'s> {
     pub fn beside(
         store: &'s dyn Store,
         other: &dyn Store,
-    ) -> Result<Option<WayBack<'s>>, StoreError> {
+    ) -> Result<Option<Rollback<'s>>, StoreError> {
         if store.format() != Format::FastLog || other.format() == Format::FastLog {
             return Ok(None);
         }
@@ -277,7 +277,7 @@ impl<'s> WayBack<'s> {
             ..SinkOptions::default()
         });
         let target = target.unwrap_or_default();
-        let own = WayBack::new(store, &target);
+        let own = Rollback::new(store, &target);
         let first = store.groups()?.first().and_then(|group| own.completed_state(group).ok());
         let records_layout = first.is_some_and(|it| RedbNote::read(&it.note).described.is_some());
         // A log that was born on FastLog is compared in the layout of the other file.
@@ -299,7 +299,7 @@ impl<'s> WayBack<'s> {
         let is_refused =
             |group| matches!(view.program_state(group), Err(StoreError::Refused { .. }));
         let can_go_back = !store.groups()?.iter().any(is_refused);
-        Ok(can_go_back.then_some(WayBack { is_strict: false, ..view }))
+        Ok(can_go_back.then_some(Rollback { is_strict: false, ..view }))
     }
 
     fn refusals(&self, group: &GroupId) -> Refusals {
@@ -421,10 +421,10 @@ impl<'s> WayBack<'s> {
         let refusals = self.refusals(group);
         old.refuse_outgrown().map_err(|what| refusals.unwritable(&what))?;
         mark.map_err(|what| {
-            let way_out = format!(
+            let next_step = format!(
                 "{USE_EXPORT_TO}; or pass a layout with the fields of that record to --redb-layout"
             );
-            refusals.refused(&what, &way_out)
+            refusals.refused(&what, &next_step)
         })
     }
 
@@ -464,17 +464,17 @@ impl<'s> WayBack<'s> {
         }
         if !is_own && self.is_in_bytes() {
             let what = "raftlog cannot interpret the application's types or keys";
-            let way_out = "specify its tables with --redb-logs-table and --redb-conf-table";
-            return Err(self.refusals(group).refused(what, way_out));
+            let next_step = "specify its tables with --redb-logs-table and --redb-conf-table";
+            return Err(self.refusals(group).refused(what, next_step));
         }
         let schema = Some(layout.schema.name().to_owned());
         let format = is_own.then(|| RedbNote::read(&state.note).format(layout.schema));
         let tables =
             RedbTables { schema, format: self.tables.format.or(format), ..self.tables.clone() };
         let described = GroupLayout::describe(layout.codec(), &tables);
-        let way_out = "use the same table names as the application; {} stands for the group";
+        let next_step = "use the same table names as the application; {} stands for the group";
         let (schema, note) =
-            described.map_err(|what| self.refusals(group).refused(&what, way_out))?;
+            described.map_err(|what| self.refusals(group).refused(&what, next_step))?;
         let mut note = RedbNote::read(&note).with_facts_of(RedbNote::read(&state.note));
         for record in Record::ALL.into_iter().filter(|_| layout.schema.known) {
             let documented = GroupLayout::documented_name(record, !layout.codec().is_of_openraft());
@@ -542,7 +542,7 @@ impl<'s> WayBack<'s> {
         if !accepts_guesses && self.is_for_application() {
             let shared = self.mark_encodings()?;
             let guesses = returning.layout.refuse_guesses(&returning.state, &state, shared);
-            guesses.map_err(|(what, way_out)| refusals.refused(&what, &way_out))?;
+            guesses.map_err(|(what, next_step)| refusals.refused(&what, &next_step))?;
         }
         let state = returning.with_new_tables(state);
         Ok(if self.is_in_bytes() { returning.in_bytes(state) } else { state })
@@ -576,7 +576,7 @@ fn as_row(adapter: Option<&GroupLayout>, entry: Entry) -> Entry {
     }
 }
 
-impl LogSource for WayBack<'_> {
+impl LogSource for Rollback<'_> {
     fn profile(&self) -> &'static Profile {
         self.store.profile()
     }
@@ -650,7 +650,7 @@ impl LogSource for WayBack<'_> {
     }
 }
 
-impl RecordScan for WayBack<'_> {
+impl RecordScan for Rollback<'_> {
     fn scan(
         &self,
         visit: &mut dyn FnMut(crate::api::Record) -> ControlFlow<()>,
@@ -659,7 +659,7 @@ impl RecordScan for WayBack<'_> {
     }
 }
 
-impl Store for WayBack<'_> {
+impl Store for Rollback<'_> {
     crate::forward_files_to!(store);
 
     fn history(&self, group: &GroupId) -> Option<IndexRange> {

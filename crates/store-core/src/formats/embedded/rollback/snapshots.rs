@@ -3,8 +3,8 @@
 
 use crate::api::{Store, StoreError};
 use crate::codec::raft_protobuf::{snapshot, snapshot_has_data};
-use crate::formats::embedded::way_back::old_records::OldRecords;
-use crate::formats::embedded::{GroupLayout, Record, WayBack};
+use crate::formats::embedded::rollback::old_records::OldRecords;
+use crate::formats::embedded::{GroupLayout, Record, Rollback};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{AppliedKeys, Whereabouts};
@@ -17,7 +17,7 @@ pub(super) struct SpareSnapshot {
     pending: Option<LogIndex>,
 }
 
-impl WayBack<'_> {
+impl Rollback<'_> {
     /// `None` unless the purge mark can stand for the snapshot of a group with this `state`.
     fn spare_snapshot(
         &self,
@@ -99,7 +99,7 @@ impl WayBack<'_> {
     }
 
     /// The groups that begin at a snapshot with data which the `later` log has not stored, and which the file
-    /// in the instructions does not show to be applied. Unlike [`WayBack::unproven_snapshots`], this does not
+    /// in the instructions does not show to be applied. Unlike [`Rollback::unproven_snapshots`], this does not
     /// depend on the layout that the rollback was given.
     ///
     /// # Errors

@@ -2,13 +2,13 @@
 
 use crate::api::{LogSource, Names, StoreError};
 use crate::formats::embedded::rows::entry_at;
-use crate::formats::embedded::{GroupLayout, Instructions, WayBack};
+use crate::formats::embedded::{GroupLayout, Instructions, Rollback};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{GroupId, LogState};
 
-impl WayBack<'_> {
+impl Rollback<'_> {
     /// Refuses a log of a program whose tables neither the log nor the options name. Guessed tables
     /// would look like an empty log to the program.
     ///
@@ -24,18 +24,18 @@ impl WayBack<'_> {
             if self.has_whole_rows_as_commands(group, &state) {
                 let what = "the log was empty at its conversion, so raftlog assumed the entries of \
                     raft-rs, but the application seems to have appended messages of its own";
-                let way_out = "if each payload is only a command, add --to-redb-schema eraftpb. \
+                let next_step = "if each payload is only a command, add --to-redb-schema eraftpb. \
                     Otherwise the old application could not read the result: stay on FastLog, or let \
                     the node rejoin with the redb build";
-                return Err(self.refusals(group).refused(what, way_out));
+                return Err(self.refusals(group).refused(what, next_step));
             }
             if let Some(returning) = self.described(group)? {
                 let mut names = [&self.tables.logs, &self.tables.records].into_iter().flatten();
                 let Some(name) = names.find(|name| !returning.has_table(name)) else { continue };
                 let what = format!("its layout has no table {name:?}");
-                let way_out =
+                let next_step =
                     "omit the table names, or pass a layout that has these tables to --redb-layout";
-                return Err(self.refusals(group).refused(&what, way_out));
+                return Err(self.refusals(group).refused(&what, next_step));
             }
             let mut ways =
                 vec!["--redb-layout with the layout of a node that was on redb".to_owned()];
@@ -62,12 +62,12 @@ impl WayBack<'_> {
                 }
             }
             let what = "the FastLog does not record the application's redb tables";
-            let mut way_out =
+            let mut next_step =
                 format!("specify the tables that the application reads: {}", ways.join(", or "));
             if GroupLayout::of(&state).is_some() {
-                way_out.insert_str(0, "if the application has used `import_from`, roll back by calling `export_to` in its code. Otherwise ");
+                next_step.insert_str(0, "if the application has used `import_from`, roll back by calling `export_to` in its code. Otherwise ");
             }
-            return Err(self.refusals(group).refused(what, &way_out));
+            return Err(self.refusals(group).refused(what, &next_step));
         }
         Ok(())
     }
@@ -117,7 +117,7 @@ impl WayBack<'_> {
         };
         let outline = Instructions { is_outline: true, ..self.instructions.clone() };
         let in_bytes = self.in_bytes.clone();
-        let view = WayBack {
+        let view = Rollback {
             instructions: outline,
             tables: self.tables.clone(),
             in_bytes,

@@ -3,8 +3,8 @@
 use crate::formats::embedded::RustLibrary;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::recorded::RecordedLayout;
-use crate::formats::redb::described::way_back::update::{UNKNOWN_BYTE_ORDER, Update};
-use crate::formats::redb::described::way_back::{Lookup, Returning};
+use crate::formats::redb::described::rollback::update::{UNKNOWN_BYTE_ORDER, Update};
+use crate::formats::redb::described::rollback::{Lookup, Returning};
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::{IndexRange, LogState, Term};
 

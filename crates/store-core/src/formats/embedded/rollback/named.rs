@@ -4,7 +4,7 @@ use crate::codec::{ValueCodec, stable_to_store, stable_value};
 use crate::formats::embedded::guesses::SNAPSHOT_METADATA;
 use crate::formats::embedded::keys::not_reproduced;
 use crate::formats::embedded::records::{Lookup, current_candidate};
-use crate::formats::embedded::way_back::old_records::NewRecord;
+use crate::formats::embedded::rollback::old_records::NewRecord;
 use crate::formats::embedded::{GroupLayout, Record, RestartVote};
 use crate::formats::redb::described::{self, Obstacle, with_number};
 use crate::formats::redb::note::{InFastLog, KeyNote, RedbNote};
