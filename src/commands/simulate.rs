@@ -260,7 +260,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         (None, _) => Exit::Ok,
     };
     let written = write_out(&match is_json {
-        true => document(&simulation::envelope_with(
+        true => document(&simulation::envelope(
             &simulated,
             conclusions,
             source,

@@ -64,7 +64,7 @@ fn a_node_that_began_on_fastlog_does_not_run_beside_a_log_that_the_old_build_has
 
         case.run(0, "cp node/log.redb born");
         assert_refused(builder(&case, log), "expected a placeholder");
-        case.raftlog(1, "verify born --before-start");
+        case.raftlog(1, &format!("verify {log} --before-start"));
         drop(block_on(builder(&case, log).beside(case.path("born/log.redb")).open()).unwrap());
     }
 }

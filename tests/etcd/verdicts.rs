@@ -670,3 +670,13 @@ fn an_applied_index_that_skips_a_conditional_write_is_noticed() {
         fs::write(log, sound).unwrap();
     }
 }
+
+#[test]
+fn a_changed_value_is_accepted_by_the_code_of_its_finding() {
+    const COPY: &str = "migrate n3 copy --to fastlog --dry-run --allow-loss all";
+    let case = Case::of("etcd-changed-value");
+    case.says(COPY, 1, &["--accept R135"]);
+    case.says(&format!("{COPY} --accept R118"), 1, &["R135"]);
+    let plan = case.report(0, &format!("{COPY} --accept R135"));
+    assert_eq!(plan["result"]["plan"]["accepted"], serde_json::json!(["R135"]));
+}

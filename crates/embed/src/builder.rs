@@ -68,6 +68,8 @@ pub(crate) struct Settings {
     pub(crate) fs: Arc<dyn Fs>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) options: Options,
+    /// See [`Builder::size_limit`]. It is not in `options`, which the application may replace as a whole.
+    pub(crate) size_limit: Option<u64>,
     /// Where the application kept its log before it moved to FastLog.
     pub(crate) old_log: Option<PathBuf>,
     /// The store of the state machine; see [`Builder::other_tables_to`].
@@ -118,6 +120,7 @@ impl<A: Adapter> Builder<A> {
             old_log: None,
             other_tables: None,
             tables: RedbTables::default(),
+            size_limit: None,
             redb_layout: None,
             keys: Vec::new(),
             syncs_commits: false,
@@ -284,7 +287,7 @@ impl<A: Adapter> Builder<A> {
     /// then works as on a disk of that size: its live entries may take three quarters of the limit, and
     /// an append fails if no purge can make room for it.
     pub fn size_limit(mut self, bytes: u64) -> Builder<A> {
-        self.settings.options.size_limit = Some(bytes);
+        self.settings.size_limit = Some(bytes);
         self
     }
 
@@ -389,7 +392,11 @@ impl Settings {
     /// Opens or creates the FastLog, without any check of the files beside it.
     fn open_engine(self) -> Result<Arc<Log>, Error> {
         let new_group = self.new_group()?;
-        let options = Options { strategy: Some(Strategy::MemFirst), ..self.options.clone() };
+        let options = Options {
+            strategy: Some(Strategy::MemFirst),
+            size_limit: self.size_limit.or(self.options.size_limit),
+            ..self.options.clone()
+        };
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&self.fs);
         // `neighbours` has a check of its own, which can look into a redb file.
         let engine =

@@ -51,8 +51,8 @@ const LINES_SHOWN: usize = 40;
 const SAMPLES: &str =
     "`can lose` is a guarantee; `lost` and `oldest ms` are only what this run observed";
 
-/// The JSON output of `simulate`.
-pub(crate) fn envelope(
+/// The envelope of the cases that were run.
+fn envelope_of_cases(
     outcome: &Outcome,
     source: Option<Source>,
     exit: Exit,
@@ -96,8 +96,8 @@ impl Conclusions {
     }
 }
 
-/// As [`envelope`], with the conclusions.
-pub(crate) fn envelope_with(
+/// The JSON output of `simulate`.
+pub(crate) fn envelope(
     simulation: &Simulation,
     conclusions: Conclusions,
     source: Option<Source>,
@@ -105,7 +105,7 @@ pub(crate) fn envelope_with(
     elapsed_ms: u64,
 ) -> Envelope<Answered<'_>, Summary, Finding> {
     let (outcome, worst_crashes) = (&simulation.outcome, Observed::all(simulation));
-    let Envelope { mut summary, findings, .. } = envelope(outcome, None, exit, elapsed_ms);
+    let Envelope { mut summary, findings, .. } = envelope_of_cases(outcome, None, exit, elapsed_ms);
     summary.promise_kept &= !conclusions.has_violation();
     let result = Some(Answered { figures: &outcome.result, conclusions, worst_crashes });
     Envelope { source, result, ..Envelope::empty("simulate", summary, findings, exit) }

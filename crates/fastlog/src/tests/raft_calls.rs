@@ -393,7 +393,7 @@ fn a_ticket_can_be_awaited() {
 
 /// The documentation of these calls states each of these differences from a table in a database.
 #[test]
-fn the_released_calls_keep_their_differences_from_a_table() {
+fn the_calls_differ_from_a_table_only_as_documented() {
     let (_fs, log, group) = ten(&options());
     log.write(append_batch(group, &entries(4, 4, 4))).expect("written");
     assert_eq!(log.last_index(group), Some(LogIndex(4)), "a repeated entry removes the later ones");

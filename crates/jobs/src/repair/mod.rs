@@ -725,7 +725,7 @@ fn add_error(error: Finding, repair: &mut Repair) {
 }
 
 /// Everything that is wrong with the source and with the new store, apart from what lies beside it.
-/// A salvage reports only faults. Where the usual reader has `found` the same, its finding counts.
+/// A salvage attaches no advice. Where the usual reader has `found` the same, its finding counts.
 pub(crate) fn findings_in_log(
     salvage: &dyn Salvage,
     repair: &Repair,

@@ -494,7 +494,7 @@ pub(crate) struct LoneStore {
     pub only_voter: Option<Server>,
 }
 
-/// Like [`store_without_log`], with more of what the store records.
+/// What the key-value store at `path` records about a member that has lost its log.
 pub(crate) fn lone_store(fs: &dyn Fs, path: &Path) -> Result<Option<LoneStore>, StoreError> {
     let member = if fs.metadata(&path.join("member")).is_ok() {
         path.join("member")

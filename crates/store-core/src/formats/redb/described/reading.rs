@@ -106,9 +106,7 @@ impl Reading {
     }
 
     pub fn in_schema(schema: &RedbSchema) -> Option<Reading> {
-        let Given { mut layout, types, .. } = Given::in_schema(schema)?;
-        let section = layout.file.take();
-        layout.file = section;
+        let Given { layout, types, .. } = Given::in_schema(schema)?;
         Some(Reading {
             layout,
             types,
