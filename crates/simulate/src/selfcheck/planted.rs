@@ -164,7 +164,7 @@ fn assert_fails_again(planted: &Planted, seed: u64, violation: &Violation) {
     plant(planted.bugs);
     let found = match planted.search.steps() {
         Some(steps) => replay_of(&options, &steps, &case),
-        None => replay(&options, &case),
+        None => replay(&options, &case).map(|(found, _)| found),
     };
     let found = found.expect("the case").findings;
     let same = found.iter().find(|finding| finding.code == failed_check.check);
@@ -209,11 +209,14 @@ fn a_failing_case_can_be_shrunk_and_replayed() {
     assert!(acknowledged.starts_with("acknowledged: through operation "), "{lines:?}");
     let dropped = disk.split_once("; dropped: ").expect("what the disk did").1;
     assert!(dropped != "nothing" && !dropped.contains(','), "one lost change: {lines:?}");
-    let found = replay(&again, &small.case).expect("the case is there");
+    let (found, _) = replay(&again, &small.case).expect("the case is there");
     assert!(found.findings.iter().any(|finding| finding.code == S02), "{:?}", found.findings);
     plant(&[]);
     let found = replay(&again, &small.case);
-    assert!(found.is_ok_and(|found| found.findings.is_empty()), "the case fails without the bug");
+    assert!(
+        found.is_ok_and(|(found, _)| found.findings.is_empty()),
+        "the case fails without the bug"
+    );
 }
 
 /// Shrinking may remove steps before the failing call, which lowers the number of that call.
@@ -232,7 +235,7 @@ fn a_case_with_a_failing_call_can_be_shrunk_and_replayed() {
     let (shape, steps) = small.smallest.expect("a smaller workload");
     assert!(steps < 8, "{steps} steps");
     let again = Options { shape, ..options };
-    let found = replay(&again, &small.case).expect("the case is there");
+    let (found, _) = replay(&again, &small.case).expect("the case is there");
     assert!(found.findings.iter().any(|finding| finding.code == S02), "{:?}", found.findings);
     assert!(
         found.replayed.calls.iter().any(|call| call.ends_with(" fails")),
@@ -241,7 +244,10 @@ fn a_case_with_a_failing_call_can_be_shrunk_and_replayed() {
     );
     plant(&[]);
     let found = replay(&again, &small.case);
-    assert!(found.is_ok_and(|found| found.findings.is_empty()), "the case fails without the bug");
+    assert!(
+        found.is_ok_and(|(found, _)| found.findings.is_empty()),
+        "the case fails without the bug"
+    );
 }
 
 #[test]

@@ -14,7 +14,7 @@ use raftlog_fastlog::format::{GroupNo, LogUid};
 use raftlog_fastlog::policy::{Ack, Flush, Strategy};
 use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Fill, Memory, Options, Stepping};
 use raftlog_model::{Durability, Entry, GroupId, IndexRange, LogId, LogIndex, Term};
-use raftlog_vfs::sim::{Profile, SimClock, SimFs, Tries};
+use raftlog_vfs::sim::{ImageSampling, Profile, SimClock, SimFs};
 use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 
 const DIR: &str = "/log";
@@ -66,8 +66,8 @@ impl SlowDisk {
 
     /// The disk after a power cut that loses all pending changes.
     fn after_a_power_cut(&self) -> SimFs {
-        let tries = Tries { samples: 1, exhaustive_max: 1, ..Tries::default() };
-        let image = self.fs.disk().images(tries).distinct().next().expect("one image");
+        let sampling = ImageSampling { samples: 1, exhaustive_max: 1, ..ImageSampling::default() };
+        let image = self.fs.disk().images(sampling).distinct().next().expect("one image");
         SimFs::on(image.disk)
     }
 }
@@ -273,7 +273,9 @@ fn entries_acknowledged_as_durable_survive_in_every_schedule() {
 fn a_failed_sync_stops_all_waiting_threads_and_loses_no_acknowledged_entry() {
     let failures = Arc::new(AtomicUsize::new(0));
     // `later` selects which sync fails, counting from the end of the log's creation.
-    for (options, later) in modes().flat_map(|options| [1, 3, 6].map(|later| (options, later))) {
+    for (options, later) in
+        modes().flat_map(|options| [1, 3, 6].map(|later| (options.clone(), later)))
+    {
         let failures = Arc::clone(&failures);
         let run = move || {
             let sound = SlowDisk::new();
