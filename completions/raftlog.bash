@@ -10,6 +10,7 @@ _raftlog_command() {
         get) command=get ;;
         verify | check | fsck | validate) command=verify ;;
         migrate | convert) command=migrate ;;
+        rollback | roll-back) command=rollback ;;
         compact) command=compact ;;
         backup) command=backup ;;
         restore) command=restore ;;
@@ -44,7 +45,8 @@ _raftlog_flags() {
         'ls') flags='-l --long --before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'get') flags='--before --until --revision --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'verify') flags='--group --unnamed --level --strict --before-start --base --sole-voter --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'migrate') flags='--in-place --strict --group-of --from --to --group --unnamed --accept --durability --time-form --dry-run --yes --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --other-tables-to --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'migrate') flags='--in-place --strict --group-of --from --to --group --unnamed --accept --durability --time-form --dry-run --yes --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --other-tables-to --to-redb-schema --redb-format --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --other-tables-from --redb-key --color -h --help' ;;
+        'rollback') flags='--dry-run --accept --pause --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-logs-table --redb-conf-table --redb-group-pattern --color -h --help' ;;
         'compact') flags='--out --in-place --accept --dry-run --yes --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'backup') flags='--compression --alone --exclude --files-only --copy-to --from-copy --live --pause --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'restore') flags='--in-place --allow-loss --dry-run --yes --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
@@ -196,10 +198,8 @@ _raftlog_flag() {
         migrate:--progress) kind=choice choices='auto plain never' needed=1 ;;
         migrate:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         migrate:--other-tables-to) kind=path needed=1 ;;
-        migrate:--other-tables-from) kind=path needed=1 ;;
         migrate:--to-redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         migrate:--redb-format) kind=choice choices='2 3' needed=1 ;;
-        migrate:--redb-key) kind=text needed=1 ;;
         migrate:--redb-layout) kind=path needed=1 ;;
         migrate:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         migrate:--redb-logs-table) kind=text needed=1 ;;
@@ -207,7 +207,28 @@ _raftlog_flag() {
         migrate:--redb-codec) kind=choice choices='raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         migrate:--redb-group-pattern) kind=text needed=1 ;;
         migrate:--redb-file-pattern) kind=text needed=1 ;;
+        migrate:--other-tables-from) kind=path needed=1 ;;
+        migrate:--redb-key) kind=text needed=1 ;;
         migrate:--color) kind=choice choices='auto always never' needed=1 ;;
+        rollback:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118 R135' needed=1 ;;
+        rollback:--pause) kind=text needed=1 ;;
+        rollback:--wal-dir) kind=directory needed=1 ;;
+        rollback:--lock-timeout) kind=text needed=1 ;;
+        rollback:--output | rollback:--format) kind=choice choices='text json' needed=1 ;;
+        rollback:--progress) kind=choice choices='auto plain never' needed=1 ;;
+        rollback:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        rollback:--other-tables-from) kind=path needed=1 ;;
+        rollback:--to-redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
+        rollback:--redb-format) kind=choice choices='2 3' needed=1 ;;
+        rollback:--redb-key) kind=text needed=1 ;;
+        rollback:--redb-layout) kind=path needed=1 ;;
+        rollback:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
+        rollback:--redb-logs-table) kind=text needed=1 ;;
+        rollback:--redb-conf-table) kind=text needed=1 ;;
+        rollback:--redb-codec) kind=choice choices='raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
+        rollback:--redb-group-pattern) kind=text needed=1 ;;
+        rollback:--redb-file-pattern) kind=text needed=1 ;;
+        rollback:--color) kind=choice choices='auto always never' needed=1 ;;
         compact:--out) kind=path needed=1 ;;
         compact:--accept) kind=list choices='R102 R105 R106 R107 R108 R109 R113 R118 R135' needed=1 ;;
         compact:--pause) kind=text needed=1 ;;
@@ -519,7 +540,7 @@ _raftlog_flag() {
 _raftlog_argument() {
     kind='' choices=''
     case $1:$2 in
-        :0) kind=choice choices='inspect show status dump ls get verify check migrate convert compact backup restore diff simulate summary compare recover repair rewind apply revert discard export runbook bench formats explain schema completions man' ;;
+        :0) kind=choice choices='inspect show status dump ls get verify check migrate convert rollback compact backup restore diff simulate summary compare recover repair rewind apply revert discard export runbook bench formats explain schema completions man' ;;
         inspect:0) kind=path ;;
         dump:0) kind=path ;;
         ls:0) kind=path ;;
@@ -529,6 +550,7 @@ _raftlog_argument() {
         verify:*) kind=path ;;
         migrate:0) kind=path ;;
         migrate:1) kind=path ;;
+        rollback:0) kind=directory ;;
         compact:0) kind=path ;;
         backup:0) kind=path ;;
         backup:1) kind=path ;;
@@ -549,7 +571,7 @@ _raftlog_argument() {
         export:0) kind=path ;;
         runbook:0) kind=choice choices='dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb' ;;
         explain:*) kind=choice choices='HardState R101 R102 R103 R104 R105 R106 R107 R108 R109 R110 R111 R112 R113 R114 R115 R116 R117 R118 R119 R120 R121 R122 R123 R124 R125 R126 R127 R128 R129 R130 R131 R132 R133 R134 R135 R136 R137 R138 R139 R140 S01 S02 S03 S04 S05 S06 S07 S08 S09 S10 S11 S12 S13 S14 S15 S16 S17 S18 adapter appended-at application archive base cancelled commit-index conversion disk-first durability entry entry-kind extensions fastlog finding findings group groups high hole in-place internal io kind layout layout-syntax live-copy locked loss low mem-first members mid mismatch node not-found not-read ok old-files opaque other-tables partial payloads placeholder purge-mark redb redb-flags refused rejoin remedy revert rollback rollback-refused runbook schema scope segment snapshot snapshot-marker sole-voter space stable-keys stale-state-machine state-keys state-machine store strategy summary superseded-records sync term torn-write unknown-fields unsupported usage verdict vote vote-candidate warnings' ;;
-        schema:0) kind=choice choices='inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get dump' ;;
+        schema:0) kind=choice choices='inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get dump rollback' ;;
         completions:0) kind=choice choices='bash elvish fish powershell zsh' ;;
         man:0) kind=directory ;;
     esac

@@ -39,6 +39,7 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Verify 
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "check" -d 'Verify stores or backups: find damage, and say what to do'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "migrate" -d 'Convert a log, such as redb to FastLog, and compare the copy'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "convert" -d 'Convert a log, such as redb to FastLog, and compare the copy'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rollback" -d 'Convert a node from FastLog back to redb, with every write'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink a log file that is mostly free space'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Back up a store or data directory into an archive'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
@@ -922,7 +923,6 @@ other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-to -d 'Write all data of a redb source except the log into the new redb file FILE' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'Also write all data of the redb file FILE except its log into DST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -958,7 +958,6 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-format -d 'File format of a redb target: 2 for applications that use redb 2, 3 for newer versions [default: the format of the source, else 3]' -r -f -a "2\t''
 3\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-key -d 'The role of an application\'s key, for a conversion from fastlog to redb; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -1018,6 +1017,8 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'The redb file of the state machine, whose data is also written into the target [default: the file that the FastLog records]' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-key -d 'The role of an application\'s key, for a rollback; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1100,7 +1101,6 @@ other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-to -d 'Write all data of a redb source except the log into the new redb file FILE' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-from -d 'Also write all data of the redb file FILE except its log into DST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1136,7 +1136,6 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-format -d 'File format of a redb target: 2 for applications that use redb 2, 3 for newer versions [default: the format of the source, else 3]' -r -f -a "2\t''
 3\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-key -d 'The role of an application\'s key, for a conversion from fastlog to redb; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -1196,6 +1195,8 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-from -d 'The redb file of the state machine, whose data is also written into the target [default: the file that the FastLog records]' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-key -d 'The role of an application\'s key, for a rollback; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1210,6 +1211,149 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s q -l quiet -
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
+R105\t''
+R106\t''
+R107\t''
+R108\t''
+R109\t''
+R113\t''
+R118\t''
+R135\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l allow-loss -d 'Allow these losses: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
+vote\t''
+identity\t''
+other-files\t''
+all\t''
+appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l other-tables-from -d 'The redb file of the state machine, whose data is also written into the target [default: the file that the FastLog records]' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-format -d 'File format of a redb target: 2 for applications that use redb 2, 3 for newer versions [default: the format of the source, else 3]' -r -f -a "2\t''
+3\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-key -d 'The role of an application\'s key, for a rollback; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l dry-run -d 'Check everything, and only print the plan'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -s q -l quiet -d 'Print only errors, requested data and plans'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l out -d 'Where to write the result; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
 R105\t''

@@ -9,7 +9,8 @@
 #                 split at spaces, so put anything with quotes or pipes into a script
 #   NEW_LOG       the path of the FastLog; by default the path in the placeholder at LOG,
 #                 LOG itself if that is a FastLog, or else $LOG.fastlog
-#   STATE         only if the state machine belongs inside the log's file: the redb file that holds it
+#   STATE         only if the FastLog does not record it: the redb file of a state machine that
+#                 belongs inside the log's file
 #   SCHEMA, REDB_FORMAT
 #                 only for a node that never had a redb log: the values of --to-redb-schema and
 #                 --redb-format, if its FastLog does not record them
@@ -166,6 +167,11 @@ finish() {
     pack_copy || return
     if [ -d "$copy" ]; then
         ln -sfn "$(realpath "$destination")" "$copy/packed-in" 2> /dev/null || true
+    fi
+    # After a conversion in place to another disk, all journals are beside LOG.
+    capture raftlog discard "$source_log" --dry-run
+    if [ "$code" = "$EXIT_NOT_FOUND" ]; then
+        source_log=$LOG
     fi
     run raftlog discard "$source_log" --move-to "$destination" || return
     # An import keeps the old redb file.

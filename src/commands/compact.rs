@@ -160,17 +160,6 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
              that data",
             words::escaped_except_backslashes(&name)
         )),
-        Unfit::OfRedb2InFormat3 => {
-            let flags = location::redb_flags();
-            let migrate = |format| {
-                format!("raftlog migrate {old} {new} --to redb --redb-format {format}{flags}")
-            };
-            refuse("was written by redb 2 in format 3, and redb 2 cannot open the file that raftlog would write")
-                .hints([
-                    Step::both("for an application that uses redb 2", migrate(2)),
-                    Step::both("for an application that uses redb 3 or newer", migrate(3)),
-                ])
-        }
         _ => refuse("cannot be replaced by a copy"),
     })
 }

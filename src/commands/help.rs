@@ -20,7 +20,7 @@ const TEMPLATE_HEAD: &str = "{about-with-newline}\n{before-help}{usage-heading} 
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Examine", &["inspect", "dump", "ls", "get", "verify", "diff", "compare", "summary"]),
     ("Back up", &["backup", "restore", "export"]),
-    ("Convert", &["migrate", "compact", "runbook"]),
+    ("Convert", &["migrate", "rollback", "compact", "runbook"]),
     ("Repair", &["repair", "rewind", "recover"]),
     ("Manage changes", &["apply", "revert", "discard"]),
     ("Measure", &["simulate", "bench"]),
@@ -35,7 +35,7 @@ const COLUMNS: usize = 80;
 
 const GUARANTEES: &str = "\
 raftlog recognises a store by its content, not by its name. It modifies a node only with --in-place, \
-apply, revert, recover --write and recover --copy-log, and keeps the files that it replaces until you \
+rollback, apply, revert, recover --write and recover --copy-log, and keeps the files that it replaces until you \
 run discard. A target is renamed to its final name only after it is complete and has been compared \
 with its source.";
 

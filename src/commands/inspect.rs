@@ -371,7 +371,7 @@ fn show_overview(
     if let Some(warning) = durability::warning(level) {
         answer.text += &labelled(session.out, "caution", overview::LABEL_COLUMNS, warning);
     }
-    let rollback = Rollback::of(reached.session.fs.as_ref(), (&opened).into(), is_verbose);
+    let rollback = Rollback::for_inspect(&reached.session, (&opened).into(), is_verbose);
     if let Some(rollback) = rollback.as_ref().filter(|_| view == View::Overview) {
         answer.text += &rollback.text(is_verbose, session.out);
     }

@@ -16,11 +16,12 @@ macro_rules! pages {
     };
 }
 
-const PAGES: [(&str, &str); 28] = pages! {
+const PAGES: [(&str, &str); 29] = pages! {
     "raftlog" "raftlog-inspect" "raftlog-verify" "raftlog-migrate" "raftlog-compact"
     "raftlog-backup" "raftlog-restore" "raftlog-repair" "raftlog-diff" "raftlog-compare"
     "raftlog-recover" "raftlog-runbook" "raftlog-bench" "raftlog-formats" "raftlog-explain"
     "raftlog-schema" "raftlog-summary" "raftlog-simulate" "raftlog-completions" "raftlog-man"
+    "raftlog-rollback"
     "raftlog-rewind" "raftlog-export" "raftlog-apply" "raftlog-revert" "raftlog-discard"
     "raftlog-ls" "raftlog-get" "raftlog-dump"
 };

@@ -3,8 +3,9 @@
 //! `job.rs` resolves the arguments into a [`Job`], and the other files use only that. [`run`] then
 //! chooses one of three paths: a copy to a new path (`copying.rs`), the same copy installed in its node
 //! (`installing.rs`), or one target for many stores (`grouped.rs`). A node that already has its FastLog
-//! needs no copy (`retiring.rs`).
+//! needs no copy (`retiring.rs`), but may get answers for its rollback (`answering.rs`).
 
+mod answering;
 pub(super) mod copying;
 mod default_format;
 mod grouped;
@@ -31,7 +32,7 @@ use crate::commands::migrate::original::Original;
 use crate::in_place::Conversion;
 use crate::migrate::Destined;
 use crate::model::{Durability, TimeForm};
-use crate::store::embedded::{KeyRole, NamedKey};
+use crate::store::embedded::NamedKey;
 use crate::store::journal::resolved;
 use crate::store::redb::schemas;
 use crate::store::{Format, RedbFormat, unused_name};
@@ -43,7 +44,9 @@ use crate::ui::report::{Exit, Sources};
 use crate::ui::session::{Answer, Session};
 use crate::ui::shared_flags::{self, Shared};
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
+#[command(mut_arg("other_tables_from", |flag| flag.conflicts_with_all(["group_of", "group", "unnamed"])))]
+#[command(mut_arg("redb_key", |flag| flag.conflicts_with("group_of")))]
 #[command(mut_arg("live", only_in_dry_run))]
 #[command(mut_arg("allow_loss", |flag| flag.hide_short_help(true)))]
 pub struct Migrate {
@@ -82,41 +85,12 @@ pub struct Migrate {
     #[arg(long, value_name = "FILE", help_heading = REDB)]
     #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "other_tables_from"])]
     pub other_tables_to: Option<PathBuf>,
-    /// Also write all data of the redb file FILE except its log into DST
-    ///
-    /// FILE is not modified, but --in-place moves it to the old files if it is the node's. If it
-    /// still contains a log, that log is left out. DST is written in the same redb file format as
-    /// FILE. Requires --to redb.
-    #[arg(long, value_name = "FILE", help_heading = REDB)]
-    #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "redb_format"])]
-    pub other_tables_from: Option<PathBuf>,
+    #[command(flatten)]
+    pub rollback: RollbackArgs,
     /// Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)
     #[arg(long, value_name = "LEVEL", allow_negative_numbers = true)]
     #[arg(value_parser = durability(), alias = "raft-duration")]
     pub durability: Option<Durability>,
-    /// Schema of a redb target [default: the schema of the source, else raft-boltdb]
-    ///
-    /// This flag and --redb-format describe the target. The other --redb-* flags describe a redb
-    /// source. One exception: if SRC is not a redb file, --redb-schema describes the target.
-    /// `raftlog formats` lists the schemas.
-    #[arg(long, value_name = "NAME", help_heading = REDB, hide_possible_values = true)]
-    #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
-    pub to_redb_schema: Option<String>,
-    /// File format of a redb target: 2 for applications that use redb 2, 3 for newer versions
-    /// [default: the format of the source, else 3]
-    #[arg(long, value_name = "VERSION", help_heading = REDB)]
-    #[arg(value_parser = one_of(&[RedbFormat::V2, RedbFormat::V3], redb_format_word))]
-    pub redb_format: Option<RedbFormat>,
-    /// The role of an application's key, for a conversion from fastlog to redb; may be repeated
-    ///
-    /// ROLE is vote, committed, purged, conf-state or snapshot for a record that the application
-    /// names or encodes in its own way, or has not stored in redb yet. Put optional- before that
-    /// role if the application stores an Option. NAME is a key, or TABLE/KEY. ROLE is first-index
-    /// or last-index for a key that must be updated to match the log, and other for a key that is
-    /// unrelated to the log.
-    #[arg(long, value_name = "ROLE=NAME", help_heading = REDB, value_parser = named_key)]
-    #[arg(conflicts_with = "group_of")]
-    pub redb_key: Vec<NamedKey>,
     /// Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and
     /// OpenBao [default: as in the source]
     #[arg(long, value_name = "FORM", hide_short_help = true)]
@@ -133,30 +107,51 @@ pub struct Migrate {
     /// Where a runbook will install the new files.
     #[arg(skip)]
     pub destined: Option<Destined>,
+    /// Whether the command is `rollback`, which converts only a FastLog.
+    #[arg(skip)]
+    pub is_rollback_command: bool,
 }
 
-fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
-    let (word, name) = text.split_once('=').unwrap_or((text, ""));
-    let optional = word.strip_prefix("optional-");
-    let role =
-        KeyRole::all().find(|role| role.as_str() == optional.unwrap_or(word) && !name.is_empty());
-    let key = role.and_then(|role| match (role, optional) {
-        (KeyRole::Record(record), Some(_)) => Some(NamedKey::optional(record, name)),
-        (_, Some(_)) => None,
-        (_, None) => Some(NamedKey::new(role, name)),
-    });
-    key.ok_or_else(|| {
-        let roles: Vec<_> = KeyRole::all().map(KeyRole::as_str).collect();
-        format!("expected ROLE=NAME, where ROLE is one of {}", roles.join(", "))
-    })
+/// The flags that describe a redb target.
+#[derive(Clone, Debug, Default, Args)]
+pub struct RollbackArgs {
+    /// The redb file of the state machine, whose data is also written into the target [default: the
+    /// file that the FastLog records]
+    ///
+    /// FILE is not modified, but a change in place moves it to the old files if it is the node's. If
+    /// it still contains a log, that log is left out. The target gets the redb file format of FILE.
+    #[arg(long, value_name = "FILE", help_heading = REDB, conflicts_with = "redb_format")]
+    pub other_tables_from: Option<PathBuf>,
+    /// Schema of a redb target [default: the schema of the source, else raft-boltdb]
+    ///
+    /// `raftlog formats` lists the schemas.
+    #[arg(long, value_name = "NAME", help_heading = REDB, hide_possible_values = true)]
+    #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
+    pub to_redb_schema: Option<String>,
+    /// File format of a redb target: 2 for applications that use redb 2, 3 for newer versions
+    /// [default: the format of the source, else 3]
+    #[arg(long, value_name = "VERSION", help_heading = REDB)]
+    #[arg(value_parser = one_of(&[RedbFormat::V2, RedbFormat::V3], redb_format_word))]
+    pub redb_format: Option<RedbFormat>,
+    /// The role of an application's key, for a rollback; may be repeated
+    ///
+    /// ROLE is vote, committed, purged, conf-state or snapshot for a record that the application
+    /// names or encodes in its own way, or has not stored in redb yet. Put optional- before that
+    /// role if the application stores an Option. NAME is a key, or TABLE/KEY; purged=none and
+    /// committed=none say that the application stores no such record. ROLE is first-index or
+    /// last-index for a key that must be updated to match the log, and other for a key or a table
+    /// that is unrelated to the log. `migrate` records these answers in a FastLog.
+    #[arg(long, value_name = "ROLE=NAME", help_heading = REDB)]
+    pub redb_key: Vec<NamedKey>,
 }
 
 pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
     let mut session = session.with_fs(crate::store::with_strict_reads(&session.fs));
     session.is_rehearsal = arguments.target_args.dry_run;
-    session.named_state.clone_from(&arguments.other_tables_from);
+    session.named_state.clone_from(&arguments.rollback.other_tables_from);
     let session = &session;
-    session.run("migrate", |answer| {
+    let command = if arguments.is_rollback_command { "rollback" } else { "migrate" };
+    session.run(command, |answer| {
         let job = Job::resolve(session, arguments)?;
         match &job.source {
             JobSource::Grouped(stores) => grouped::migrate(session, &job, stores, answer),

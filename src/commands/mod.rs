@@ -27,6 +27,7 @@ mod repair;
 mod restore;
 mod revert;
 mod rewind;
+mod rollback;
 mod runbook;
 mod schema;
 mod simulate;
@@ -86,6 +87,9 @@ enum Command {
     /// Convert a log, such as redb to FastLog, and compare the copy
     #[command(visible_alias = "convert")]
     Migrate(migrate::Migrate),
+    /// Convert a node from FastLog back to redb, with every write
+    #[command(alias = "roll-back")]
+    Rollback(rollback::Rollback),
     /// Shrink a log file that is mostly free space
     Compact(compact::Compact),
     /// Back up a store or data directory into an archive
@@ -312,6 +316,9 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         Command::Migrate(given) => {
             let session = with_archive(&given.store, &Vec::from_iter(&given.source))?;
             migrate::run(&session.with_live(given.live), given)
+        }
+        Command::Rollback(given) => {
+            rollback::run(&with_archive(&given.store, &[&given.node])?.with_live(given.live), given)
         }
         Command::Compact(given) => {
             compact::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)

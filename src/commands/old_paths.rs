@@ -59,6 +59,7 @@ fn nodes_of(command: &mut Command) -> Option<(Vec<&mut PathBuf>, &StoreArgs)> {
         Command::Get(given) => (vec![&mut given.source], &given.store),
         Command::Verify(given) => (Vec::from_iter(&mut given.paths), &given.store),
         Command::Migrate(given) => (Vec::from_iter(&mut given.source), &given.store),
+        Command::Rollback(given) => (vec![&mut given.node], &given.store),
         Command::Compact(given) => (vec![&mut given.source], &given.store),
         Command::Backup(given) => {
             (Vec::from_iter(given.data_dir.as_mut().or(given.path.as_mut())), &given.store)

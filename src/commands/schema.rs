@@ -13,7 +13,7 @@ macro_rules! schemas {
 const SCHEMAS: &[(&str, &str)] = &schemas![
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
     "simulate", "repair", "formats", "bench", "summary", "rewind", "export", "apply", "revert",
-    "discard", "ls", "get", "dump"
+    "discard", "ls", "get", "dump", "rollback"
 ];
 
 pub fn run(session: &Session, command: &str) -> Result<Exit> {

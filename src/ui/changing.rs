@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::archive::Sha;
 use crate::assess::{self, Assessment};
 use crate::backup::has_no_readable_log;
 use crate::change::{
@@ -14,11 +15,10 @@ use crate::fastlog::paths::absolute;
 use crate::gate::{self, Forgone, Gate, Judged};
 use crate::model::change::Losses;
 use crate::model::{Code, Finding, Findings, Severity};
-use crate::store::OpenOptions;
-use crate::store::StoreError;
 use crate::store::journal::Status;
 use crate::store::redb::described::LogLayout;
 use crate::store::servers::usual_place_of_log;
+use crate::store::{Format, OpenOptions, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::KnownArgs;
 use crate::ui::pipe::is_piped;
@@ -111,7 +111,12 @@ impl Session {
         dry_run: bool,
         answer: &mut Answer<R>,
     ) -> Result<Option<InPlace<'_>>> {
-        let origin = Origin::new(command, request_of(self.context(path)));
+        let mut request = request_of(self.context(path));
+        // The same command line with an edited layout file is another request.
+        if let Some(layout) = LogLayout::given_in(&self.open_options().redb) {
+            request += &format!(" layout:{}", Sha::of(&[layout.printed().text.as_bytes()]));
+        }
+        let origin = Origin::new(command, request);
         self.lock_prepared(origin, path, prepare, dry_run)?.unless_interrupted(answer)
     }
 
@@ -569,7 +574,10 @@ fn for_consent(
     }
     let loses_writes = change.losses.beyond(Losses::OTHER_FILES) != Losses::NONE;
     if loses_writes && let Some(format) = converts_back {
-        let convert = format!("{} --to {format} --in-place", context.on_path("migrate"));
+        let convert = match format {
+            Format::Redb => context.on_path("rollback"),
+            _ => format!("{} --to {format} --in-place", context.on_path("migrate")),
+        };
         failure
             .hints
             .push(Step::both("to keep those writes, convert the log back instead", convert));

@@ -123,7 +123,7 @@ pub fn only_in_dry_run(live: Arg) -> Arg {
 }
 
 /// The flags of every command that writes a target.
-#[derive(Clone, Copy, Debug, Args)]
+#[derive(Clone, Copy, Debug, Default, Args)]
 pub struct TargetArgs {
     #[arg(long, shared = shared_flags::DRY_RUN)]
     pub dry_run: bool,
@@ -273,7 +273,7 @@ pub fn target_format() -> impl TypedValueParser<Value = Format> {
 pub fn redb_format_word(format: RedbFormat) -> &'static str {
     match format {
         RedbFormat::V2 => "2",
-        RedbFormat::V3 => "3",
+        RedbFormat::V3 | RedbFormat::V3OfRedb2 => "3",
     }
 }
 

@@ -71,7 +71,7 @@ const fn row(
     Grammar { command, nodes, target, live, prints }
 }
 
-const ALL: [Grammar; 27] = [
+const ALL: [Grammar; 28] = [
     row("inspect", Nodes::First, Target::None, Live::Always, Prints::Data),
     row("dump", Nodes::First, Target::None, Live::Always, Prints::Data),
     row("ls", Nodes::First, Target::None, Live::Always, Prints::Data),
@@ -85,6 +85,7 @@ const ALL: [Grammar; 27] = [
     row("backup", Nodes::First, Target::Argument, Live::Always, Prints::Report),
     row("restore", Nodes::Second, Target::Argument, READS_ARCHIVE, Prints::Report),
     row("migrate", Nodes::First, Target::Argument, Live::InDryRun, Prints::Report),
+    row("rollback", Nodes::First, Target::None, Live::InDryRun, Prints::Report),
     row("compact", Nodes::First, Target::Flag, Live::InDryRun, Prints::Report),
     row("repair", Nodes::First, Target::Flag, Live::InDryRun, Prints::Report),
     row("rewind", Nodes::First, Target::Flag, Live::Always, Prints::Report),

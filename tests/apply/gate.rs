@@ -155,7 +155,7 @@ fn a_revert_removes_the_files_that_the_server_has_added_to_the_new_log() {
     machine.run(0, "raftlog migrate redb --to fastlog --in-place");
     machine.run(0, "rm redb/*.fastlog/* && cp fastlog-purged/log.fastlog/* redb/*.fastlog");
     let refused = machine.changes_nothing(12, "raftlog revert redb", "redb");
-    assert!(commands(&refused)[0].contains("--to redb"), "{refused:#}");
+    assert!(commands(&refused)[0] == "raftlog rollback redb", "{refused:#}");
     machine.run(0, "raftlog revert redb --allow-loss");
     assert_eq!(machine.contents("redb"), before);
 }

@@ -42,7 +42,7 @@ fn a_restore_from_before_a_conversion_offers_the_rollback_that_keeps_the_later_w
     shell.run(0, "raftlog backup v b.tar && raftlog migrate v --in-place");
     shell.run(0, "rm -r v/*.fastlog && raftlog migrate later.db v/raft.redb.fastlog --to fastlog");
     shell.run(0, "cp -a v damaged");
-    let (restore, rollback) = ("raftlog restore b.tar", "raftlog migrate v --to redb --in-place");
+    let (restore, rollback) = ("raftlog restore b.tar", "raftlog rollback v");
     shell.prints(12, &format!("{restore} v --in-place"), rollback);
     shell.run(0, &format!("{rollback} && raftlog diff later.db v"));
     shell.run(0, "printf XXXXXXXX | dd of=damaged/raft.redb.fastlog/00000001.seg conv=notrunc");
@@ -203,7 +203,9 @@ fn a_runbook_passes_the_roles_of_keys_to_a_rollback() {
     shell.run(0, &runbook("STATE=state.redb", "freeze convert switch"));
     shell.run(0, "cp later/raft.fastlog/* v/raft.redb.fastlog && cp later/state.redb v");
     shell.prints(12, &runbook("STATE=state.redb", "rollback"), "KEYS for --redb-key");
-    shell.run(0, &runbook("STATE=state.redb KEYS=last-index=visible_log_end", "rollback"));
+    let keys = "last-index=visible_log_end other=active_generation other=domain \
+        other=schedule_retention other=schedule_revision other=store_manifest";
+    shell.run(0, &runbook(&format!("STATE=state.redb KEYS='{keys}'"), "rollback"));
     shell.run(0, "raftlog verify v/raft.redb && test ! -e v/raft.redb.fastlog");
 }
 
@@ -280,7 +282,6 @@ fn a_rollback_does_not_replace_a_file_that_has_other_tables_or_cannot_be_read() 
     shell.run(0, "rm -r v && cp -a n1 v");
     shell
         .run(0, "raftlog migrate v v/log.redb.fastlog --to fastlog --other-tables-to v/state.redb");
-    shell.run(12, rollback);
-    shell.run(0, &format!("{rollback} --other-tables-from v/state.redb"));
+    shell.run(0, rollback);
     assert_eq!(shell.run(0, "ls v && raftlog diff --quiet n1 v"), "log.redb\n");
 }

@@ -368,23 +368,16 @@ macro_rules! multimap_test {
 multimap_test!(multimaps_are_kept_in_file_format_2, redb2, write_redb_format_2);
 multimap_test!(multimaps_are_kept_in_file_format_3, redb, write_redb);
 
-/// A copy would be a format 3 file that redb 2 cannot open.
 #[test]
-fn files_that_only_redb_can_compact_are_refused() {
-    let temp = tempfile::tempdir().expect("directory");
-    let file = temp.path().join("a.redb");
-    for (archive, name) in [("redb-basic", "redb2-format-v3"), ("redb-basic", "upgraded")] {
-        fs::copy(crate::support::redb(archive, name), &file).expect("copied");
-        let before = fs::read(&file).expect("read");
-        for flags in [&["--in-place"][..], &["--in-place", "--allow-loss", "other-tables"]] {
-            let (code, _, err) = result_of(&raftlog([&["compact", text(&file)], flags].concat()));
-            assert_eq!(code, 12, "{name}: {err}");
-            let (_, refusal) = err.split_once("error:").expect("an error");
-            assert!(refusal.contains("redb's own compact()"), "{err}");
-            assert!(!refusal.contains("--allow"), "{err}");
-        }
-        assert!(fs::read(&file).expect("read") == before);
-        assert_eq!(fs::read_dir(temp.path()).expect("directory").count(), 1);
+fn a_format_3_file_of_redb_2_opens_with_redb_2_after_a_compaction() {
+    for name in ["redb2-format-v3", "upgraded"] {
+        let temp = tempfile::tempdir().expect("directory");
+        let file = temp.path().join("a.redb");
+        let original = crate::support::redb("redb-basic", name);
+        fs::copy(&original, &file).expect("copied");
+        crate::support::succeed(&["compact", text(&file), "--in-place"]);
+        crate::support::succeed(&["diff", text(&file), text(&original)]);
+        assert!(redb2::Database::open(&file).unwrap().check_integrity().unwrap(), "{name}");
     }
 }
 

@@ -383,6 +383,7 @@ fn a_running_server_leads_first_to_live_in_every_command_that_has_it() {
             "backup" => " b.tar",
             "diff" => " n1",
             "get" => " key",
+            "rollback" => " --dry-run",
             "migrate" => " m --to fastlog --dry-run",
             "compact" | "repair" => " --in-place --dry-run",
             "rewind" => " --before 5 --out r",
@@ -424,11 +425,10 @@ fn the_state_file_of_a_node_leads_to_its_directory() {
 #[test]
 fn guesses_at_going_back_name_the_right_command() {
     let case = Case::empty();
-    for typed in ["rollback", "undo", "rollback n1", "undo n1"] {
-        case.prints(2, &format!("raftlog {typed}"), "raftlog revert NODE");
-        case.prints(2, &format!("raftlog {typed}"), "raftlog migrate NODE --to redb --in-place");
+    for typed in ["undo", "undo n1"] {
+        case.says(typed, 2, &["raftlog revert NODE", "raftlog rollback NODE"]);
     }
-    case.says("rollback", 2, &["hint: `raftlog migrate", "only if the server has not run"]);
+    with_node().says("rollback n1", 12, &["expected a FastLog", "raftlog revert n1"]);
     case.says("undo", 2, &["raftlog rewind"]);
     case.prints(2, "raftlog restore b.tar.gz n1 --force", "use --in-place");
 }

@@ -95,18 +95,17 @@ fn any_other_conversion_needs_a_format() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_conversion_says_in_one_line_when_a_rollback_needs_more() {
+fn a_conversion_says_which_flag_answers_its_question() {
     let shell = with_logs();
-    for (log, flag) in [("json-bytes", "--allow-loss snapshot-marker"), ("openraft", "--redb-key")]
-    {
+    for (log, flag) in [("json-bytes", "--redb-key purged=none"), ("openraft", "--redb-key")] {
         let convert = format!("migrate {log}.redb {log}");
         let planned = report(&shell, &format!("{convert} --dry-run"));
         assert!(planned["result"]["plan"]["notes"].to_string().contains(flag), "{planned}");
         shell.prints(0, &format!("raftlog {convert} --dry-run -v"), flag);
         let printed = shell.run(0, &format!("raftlog {convert}"));
         let notes = Vec::from_iter(printed.lines().filter(|line| line.starts_with("  note ")));
-        let [note] = notes[..] else { panic!("{printed}") };
-        assert!(note.contains("works until") && note.len() <= 80, "{note}");
+        let [summary, question, _how_to_answer] = notes[..] else { panic!("{printed}") };
+        assert!(summary.contains("works until") && question.contains(flag), "{printed}");
         shell.run(0, &format!("raftlog migrate {log} {log}-back.redb --to redb"));
     }
 }
@@ -123,10 +122,10 @@ fn a_rollback_after_a_purge_says_what_it_needs() {
     log.close().unwrap();
     let printed = shell.run(12, "raftlog migrate log back.redb --to redb");
     let commands = raftlog_commands(&printed);
-    let [print_layout, _with_layout, accept] = commands[..] else { panic!("{printed}") };
+    let [print_layout, _with_layout] = commands[..] else { panic!("{printed}") };
     shell.run(0, print_layout);
-    assert!(accept.ends_with("--allow-loss snapshot-marker"), "{printed}");
-    shell.run(0, accept);
+    assert!(printed.contains("--redb-key purged=none"), "{printed}");
+    shell.run(0, "raftlog migrate log back.redb --to redb --redb-key purged=none");
 }
 
 #[test]

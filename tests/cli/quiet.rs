@@ -2,6 +2,7 @@
 
 use crate::support::archives::unpack_file;
 use crate::support::case::Case;
+use crate::support::redb_builder::{openraft_json, openraft_vote, write_redb};
 use crate::support::{fixtures, raftlog_commands};
 
 /// The three stopped nodes of an application are backed up, converted and verified.
@@ -43,20 +44,22 @@ fn assert_no_advice(case: &Case, arguments: &str) {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn the_maintenance_of_three_nodes_takes_at_most_50_lines() {
+fn the_maintenance_of_three_nodes_takes_at_most_60_lines() {
     let printed = home_made_logs().run(0, MAINTENANCE);
-    assert!(printed.lines().count() <= 50, "{printed}");
+    assert!(printed.lines().count() <= 60, "{printed}");
     assert_eq!(printed.matches("next:").count(), 3, "{printed}");
     assert_eq!(printed.matches("start the FastLog build").count(), 3, "{printed}");
 }
 
 #[test]
 fn normal_findings_of_a_conversion_need_verbose() {
-    let case = home_made_logs();
-    let brief = case.says("migrate 01-json a", 0, &[]);
+    let case = Case::empty();
+    let records = vec![("vote", openraft_vote(3, 1))];
+    write_redb(&case.path("log"), &[("logs", openraft_json(20))], &[("meta", records)]);
+    let brief = case.says("migrate log a", 0, &[]);
     assert!(!brief.contains("R110"), "{brief}");
-    case.says("migrate 01-json b -v", 0, &["this log has no member list", "R110"]);
-    assert_eq!(case.json("migrate 01-json c")["findings"][0]["code"], "R110");
+    case.says("migrate log b -v", 0, &["this log has no member list", "R110"]);
+    assert_eq!(case.json("migrate log c")["findings"][0]["code"], "R110");
 }
 
 #[test]

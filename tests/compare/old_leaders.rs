@@ -288,7 +288,8 @@ fn the_grant_is_read_in_every_codec_and_format() {
     for &codec in &CODECS[..quick_or_ci(1, CODECS.len())] {
         // A vote without the grant fits several layouts.
         let sample = Log { codec, leader: 2, ..LOG }.cluster(&[300]);
-        save_output(&sample, &["inspect", "n1", "--layout"], "layout");
+        let (_, printed, _) = raftlog_in(&sample.dir, &["inspect", "n1", "--layout"]);
+        fs::write(sample.path("layout"), crate::support::confirmed_layout(&printed)).unwrap();
         for is_granted in [true, false] {
             let case = Log { codec, is_granted, leader: 2, ..LOG }.cluster(&[300, 290, 300]);
             fs::copy(sample.dir.join("layout"), case.dir.join("layout")).unwrap();

@@ -66,7 +66,7 @@ fn openraft_needs_its_record_of_purged_entries() {
     assert_eq!(verify(&log).0, 0, "the mark has another name, which still says what it is");
     crate::support::redb_builder::remove_record(&log, "raft_meta", "lost_purged");
     let (code, findings, shown) = verify(&log);
-    assert_eq!((code, findings), (1, pairs(&[(GAP_AFTER_SNAPSHOT, "error")])));
+    assert_eq!((code, findings), (3, pairs(&[(GAP_AFTER_SNAPSHOT, "warning")])));
     assert!(shown.contains("no purge of earlier entries is recorded"), "{shown}");
 }
 

@@ -144,14 +144,13 @@ fn the_commands_for_a_rollback_and_for_a_safe_level_run() {
     let log = crate::support::fixtures().join("rust-app/raft.redb");
     case.run(0, &format!("mkdir DIR && cp '{}' DIR", log.display()));
     case.out("migrate DIR --in-place --durability -1");
-    for (topic, count) in [("durability", 1), ("rollback", 2)] {
+    for (topic, start, count) in [("durability", "migrate DIR", 1), ("rollback", "rollback", 2)] {
         let (_, text) = explain(topic);
-        let lines =
-            text.lines().filter_map(|line| line.strip_prefix("        raftlog migrate DIR"));
-        let flags = Vec::from_iter(lines);
-        assert_eq!(flags.len(), count, "{text}");
-        for flags in flags {
-            case.out(&format!("migrate DIR{flags}"));
+        let lines = text.lines().filter_map(|line| line.strip_prefix("        raftlog "));
+        let commands = Vec::from_iter(lines.filter(|line| line.starts_with(start)));
+        assert_eq!(commands.len(), count, "{text}");
+        for command in commands {
+            case.out(command);
         }
     }
     case.out(&format!("diff DIR/raft.redb {}", log.display()));

@@ -159,7 +159,7 @@ fn the_first_command_runs_on_the_bundled_fixture() {
     assert!(out.contains("350 entries") && out.contains("every field compared: equal"), "{out}");
     assert_eq!(
         Vec::from_iter(out.lines().skip(2)),
-        ["  note       rollback: works, with `migrate --to redb`"]
+        ["  note       rollback: works, with `raftlog rollback`"]
     );
 
     // The command can be repeated.

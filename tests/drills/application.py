@@ -18,6 +18,11 @@ from typing import Any, Self
 PATIENCE_S = 90
 
 
+def confirmed(layout: str) -> str:
+    """A printed layout after its guesses were compared with the application's source."""
+    return re.sub(r"^\[guessed\]\n(.+\n)*", "", layout, flags=re.MULTILINE)
+
+
 class Failed(Exception):
     """The application or raftlog has broken a rule."""
 

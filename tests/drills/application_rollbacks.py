@@ -6,7 +6,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from application import Failed, Shelf, run_seeds
+from application import Failed, Shelf, confirmed, run_seeds
 
 STYLES = ("meta", "mark", "tables", "bytes")
 CONVERSIONS = ("migrate", "import_redb", "import_from")
@@ -79,7 +79,7 @@ def trial(root: Path, seed: int) -> list[str]:
         cluster.judge()
         cluster.kill(1, 2)
         if conversion == "import_redb" and style in ("tables", "bytes"):
-            (root / "raft.layout").write_text(cluster.run(["raftlog", "inspect", "n1", "--layout"], (0, 3)))
+            (root / "raft.layout").write_text(confirmed(cluster.run(["raftlog", "inspect", "n1", "--layout"], (0, 3))))
             cluster.settings["layout"] = "raft.layout"
         for node in (1, 2):
             restore_own_backup(cluster, node)

@@ -8,7 +8,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from application import Cluster, Failed, run_seeds
+from application import Cluster, Failed, confirmed, run_seeds
 
 NODES = (1, 2, 3, 4, 5)
 STYLES = ("tuple", "tables", "bytes", "meta")
@@ -207,7 +207,7 @@ def trial(root: Path, seed: int) -> list[str]:
         while style == "bytes" and not all(shows_keys(cluster, node) for node in NODES):
             cluster.work(1)
         check_healthy(cluster)
-        (root / LAYOUT).write_text(cluster.run(["raftlog", "inspect", "n1", "--layout"], (0, WARNING)))
+        (root / LAYOUT).write_text(confirmed(cluster.run(["raftlog", "inspect", "n1", "--layout"], (0, WARNING))))
         for node in NODES:
             convert(cluster, node, conversion)
         cluster.work(10)

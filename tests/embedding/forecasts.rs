@@ -271,7 +271,8 @@ fn a_port_of_raft_boltdb_is_rolled_back_as_its_plan_says() {
             assert_foretold(&case, 0, ROLLBACK);
         } else {
             assert_foretold(&case, 12, ROLLBACK);
-            assert_foretold(&case, 0, &format!("{ROLLBACK} --allow-loss snapshot-marker"));
+            let answers = "--redb-key other=floor --redb-key purged=none";
+            assert_foretold(&case, 0, &format!("{ROLLBACK} {answers}"));
         }
         case.says("inspect n --state", 0, &["node2"]);
     }

@@ -74,8 +74,8 @@ fn an_entry_whose_leader_is_unknown_is_refused_by_the_dry_run_too() {
     let dir = unpacked("2-stale-keys");
     write_command(&dir.path().join("log.redb.fastlog"), None, b"\x01x");
     for dry_run in [&["--dry-run"][..], &[]] {
-        let command =
-            [&["migrate", "log.redb.fastlog", "log.redb", "--to", "redb"], dry_run].concat();
+        let rollback = ["migrate", "log.redb.fastlog", "log.redb", "--to", "redb"];
+        let command = [&rollback, &["--allow-loss", "commit-index"][..], dry_run].concat();
         let (code, _, errors) = raftlog_in(dir.path(), &command);
         assert_eq!(code, 12, "{errors}");
         assert!(errors.contains("entry 182"), "{errors}");

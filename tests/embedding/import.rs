@@ -152,7 +152,7 @@ fn a_file_without_the_state_machine_is_taken_neither_by_the_import_nor_by_the_ro
         let join =
             ["migrate", "log.fastlog", "new.redb", "--to", "redb", "--other-tables-from", name];
         let (code, _, errors) = raftlog_in(dir, &join);
-        assert!(code == 12 && errors.contains("does not hold the state machine"), "{errors}");
+        assert!(code == 12 && errors.contains("the state machine is in sm.redb"), "{errors}");
         let opened = block_on(importing(dir).other_tables_to(dir.join(name)).open());
         assert!(matches!(opened, Err(Error::Import { .. })), "{opened:?}");
     }

@@ -3,6 +3,7 @@
 
 mod adapter;
 mod applied_index;
+mod awkward_stores;
 mod copied_log;
 mod exact_values;
 mod failed_reads;

@@ -112,7 +112,7 @@ fn a_start_and_a_rollback_leave_the_grant_to_a_follower_and_during_a_change() {
         drop(store);
         let expected = Vote { committed: keeps_grant, ..Vote::new(1, LEADER) };
         assert_eq!(vote_after_rollback(&shell, "node", ""), expected, "{node}, {commit}");
-        shell.run(0, "raftlog inspect back.redb --layout > layout || [ $? = 3 ]");
+        shell.run(0, "raftlog inspect back.redb --layout --redb-codec openraft-postcard > layout");
         let by_layout = vote_after_rollback(&shell, "node", "--redb-layout layout");
         assert_eq!(by_layout, expected, "{node}, {commit}");
         assert_eq!(has_grant(start(&shell, "node", node)), keeps_grant, "{node}, {commit}");

@@ -125,8 +125,12 @@ fn the_offered_flag_updates_a_key_that_holds_the_last_log_id() {
     let temp = unpacked("7-last-log-id");
     let dir = temp.path();
     let flag = "--redb-key last-index=visible_log_end";
-    assert!(run(dir, 12, WITH_STATE).contains(flag));
-    run(dir, 0, &format!("{WITH_STATE} {flag}"));
+    let printed = run(dir, 12, WITH_STATE);
+    assert!(printed.contains(flag));
+    // One line declares all other rows as unrelated.
+    let (before, _) = printed.split_once(" if they are unrelated").unwrap();
+    let (_, others) = before.rsplit_once("add ").unwrap();
+    run(dir, 0, &format!("{WITH_STATE} {flag} {others}"));
     assert_eq!(json_row(dir, "meta", "visible_log_end"), json_id(11, 3, 360));
     // The program had 341 entries and no commit index, so it stores none.
     assert_eq!(json_row(dir, "meta", "committed"), Value::Null);
@@ -445,7 +449,8 @@ fn the_codec_of_the_adapter_corrects_a_layout_from_a_log_that_was_too_short_to_s
     let (code, layout, _) = raftlog_in(dir, &["inspect", "peer.redb", "--layout"]);
     assert!(code == 3 && layout.contains("`bincode`"), "{layout}");
     let builder = LogStore::<Types, Bincode2>::builder(dir.join("log.fastlog")).beside_other_logs();
-    let mut store = block_on(builder.redb_layout(&layout).open()).unwrap();
+    let mut store =
+        block_on(builder.redb_layout(&crate::support::confirmed_layout(&layout)).open()).unwrap();
     lead(&mut store, 3, 600);
     let expected = Contents::of_store(&mut store);
     drop(store);

@@ -342,7 +342,7 @@ fn a_record_is_updated_only_if_its_original_bytes_are_reproduced() {
         run(node.path(), 0, THERE);
         run_on_fastlog::<Postcard>(node.path());
         run(node.path(), code, &format!("{BACK} --dry-run --redb-key last-index=top"));
-        run(node.path(), code, &format!("{BACK} --dry-run --redb-key committed=top"));
+        run(node.path(), 12, &format!("{BACK} --dry-run --redb-key committed=top"));
     }
 }
 

@@ -18,6 +18,7 @@ maintain() {
     if [[ -z $layout && ( -n ${CONFIRM:-} || $plan == *' --layout > '* ) ]]; then
         layout=$work/layout
         raftlog inspect "$node" --layout > "$layout" || [ $? -eq 3 ]
+        sed -i '/^\[guessed\]$/,/^$/d' "$layout"
     fi
     if [ -n "$layout" ]; then
         plan=$(raftlog migrate "$node" "$work/new" --dry-run --redb-layout "$layout" 2>&1) || true

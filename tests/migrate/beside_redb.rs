@@ -185,8 +185,7 @@ fn the_current_state_machine_is_moved_out_and_returns_with_a_rollback() {
         assert_eq!(keys_in(&case, "restored/state.redb"), ["a", "b", "c"], "{name}");
 
         let written = entries(&case, FASTLOG);
-        case.raftlog(12, "migrate n --to redb --in-place");
-        case.out(ROLLBACK);
+        case.out("rollback n");
         assert_eq!(keys_in(&case, "n/raft.redb"), ["a", "b", "c"], "{name}");
         assert_eq!(vote_in(&case, "n/raft.redb"), (Some(4), Some(2)), "{name}");
         assert_eq!(entries(&case, "n/raft.redb"), written, "{name}");

@@ -103,10 +103,8 @@ fn a_shared_redb_file_is_split_and_joined_in_one_change_each() {
     assert!(fs::read(&log).expect("log") == before && !state.exists() && !fastlog.exists());
     succeed(&split);
     succeed(&["discard", text(&dir)]);
-    // The refusal names the file of the state machine.
-    let (_, err) = expect_exit(12, &["migrate", text(&fastlog), "--to", "redb", "--in-place"]);
-    let (code, out, err) = run_as_printed(raftlog_commands(&err)[0]);
-    assert_eq!((code, format_of(&log).as_str()), (0, "redb"), "{out}{err}");
+    succeed(&["rollback", text(&fastlog)]);
+    assert_eq!(format_of(&log), "redb");
     succeed(&["discard", text(&dir)]);
     assert_eq!(names_in(&dir), names);
 }

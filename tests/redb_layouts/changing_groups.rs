@@ -86,7 +86,7 @@ pub(super) fn assert_rolls_back(
     histories: &[History],
 ) {
     let forecast = &case.report(0, "inspect n")["result"]["rollback"];
-    assert_eq!(forecast["route"], "migrate", "{store:?}");
+    assert_eq!(forecast["route"], "migrate", "{forecast} {store:?}");
     let reasons = forecast["reasons"].as_array().unwrap();
     assert_eq!(reasons.len(), usize::from(code == 3), "{reasons:?} {store:?}");
     case.raftlog(code, ROLL_BACK);
@@ -351,16 +351,16 @@ fn a_snapshot_is_not_left_out_if_the_store_has_shown_no_purge_mark() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_declared_mark_whose_index_equals_its_term_is_the_metadata_of_a_snapshot() {
+fn a_declared_mark_whose_index_equals_its_term_does_not_show_its_encoding() {
     let store = store(Grouping::TablesPerGroup, MarkEncoding::Metadata);
     let young = |group| History::after(Some(group), (5, 5), 3);
     let case = node(&store, &[young(1), young(2)]);
     let builder = builder(&case).import_redb(case.path("n/raft.redb"));
     let groups = builder.redb_key_of(Record::Purged, "truncated_state").open_groups().unwrap();
-    let histories =
-        [install(&groups.open("1").unwrap(), 1, 30, b""), young(2), split_off(&groups, 3)];
+    install(&groups.open("1").unwrap(), 1, 30, b"");
     groups.close().unwrap();
-    assert_rolls_back(&case, 0, &store, &histories);
+    assert_eq!(case.report(0, "inspect n")["result"]["rollback"]["route"], "migrate-with-layout");
+    case.says(ROLL_BACK, 12, &["\"truncated_state\"", "--redb-layout"]);
 }
 
 #[test]

@@ -26,6 +26,8 @@ fn node(name: &str) -> Case {
             "cp -r {name} n; raftlog inspect n --layout > layout || [ $? = 3 ]; test -s layout"
         ),
     );
+    let printed = std::fs::read_to_string(shell.path("layout")).unwrap();
+    std::fs::write(shell.path("layout"), crate::support::confirmed_layout(&printed)).unwrap();
     shell
 }
 

@@ -41,7 +41,8 @@ fn the_printed_layout_of_every_log_converts_it() {
     check_each(Sample::all(), |sample| {
         let (dir, source) = sample.unpack();
         let layout = goes_on(dir.path(), &format!("inspect {SOURCE} --layout"));
-        fs::write(dir.path().join("raft.layout"), &layout).unwrap();
+        fs::write(dir.path().join("raft.layout"), crate::support::confirmed_layout(&layout))
+            .unwrap();
         convert(dir.path(), "--redb-layout raft.layout");
         assert_eq!(logs_in_fastlog(dir.path()), sample.truth, "the FastLog\n{layout}");
         source.assert_same(&go_back(dir.path(), &source));

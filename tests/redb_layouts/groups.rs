@@ -72,7 +72,8 @@ fn the_layout_of_a_young_node_has_all_its_groups() {
     let step =
         "set `purged_term` to `protobuf 3` if the application stores the index at `protobuf 2`";
     assert!(layout.contains(step), "{doubts}");
-    let layout = layout.replace("purged_term = \"protobuf 2\"", "purged_term = \"protobuf 3\"");
+    let layout = crate::support::confirmed_layout(&layout)
+        .replace("purged_term = \"protobuf 2\"", "purged_term = \"protobuf 3\"");
     fs::write(case.path("layout"), layout).unwrap();
     case.raftlog(0, &format!("{CONVERT} --redb-layout layout"));
     let groups = LogStore::builder(case.path(FASTLOG)).open_groups().unwrap();

@@ -1,10 +1,10 @@
-//! Follows raftlog's hints as a user does who pastes them into a shell.
+//! Follows raftlog's hints as a user does who pastes them into a shell, and confirms each guess.
 
 use std::fmt;
 use std::path::Path;
 use std::process::Stdio;
 
-use crate::support::{raftlog_path, result_of};
+use crate::support::{confirmed_layout, raftlog_path, result_of};
 
 /// The commands that were run, and what they printed.
 #[derive(Default)]
@@ -73,7 +73,9 @@ pub fn try_follow(dir: &Path, start: &str) -> Result<Trail, Trail> {
         let mut next = commands.next().unwrap_or_default();
         if let Some((_, file)) = next.split_once(" --layout > ") {
             trail.run(dir, next, &[0, 3]);
-            trail.transcript += &std::fs::read_to_string(dir.join(file)).unwrap();
+            let layout = std::fs::read_to_string(dir.join(file)).unwrap();
+            trail.transcript += &layout;
+            std::fs::write(dir.join(file), confirmed_layout(&layout)).unwrap();
             next = commands.next().unwrap_or_default();
         }
         if !next.starts_with("raftlog migrate ") {

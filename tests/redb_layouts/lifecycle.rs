@@ -4,7 +4,7 @@
 //! 1. A reading that is not marked as a guess is the true one, and the node is not `DAMAGED`, with or
 //!    without its printed layout.
 //! 2. Each dry run has the exit code of the real run.
-//! 3. If the line `rollback` says `migrate`, that command succeeds after appends, a vote and a compaction.
+//! 3. If the line `rollback` promises it, `raftlog rollback` alone succeeds after appends, a vote and a compaction.
 //!    No conversion or rollback is wrong.
 //! 4. The backup restores in place.
 //!
@@ -271,10 +271,7 @@ impl Node {
     }
 
     pub fn roll_back(&mut self, flags: &str) -> Outcome {
-        let mut command = format!("migrate n --to redb --in-place {flags}");
-        if self.path(STATE).exists() {
-            command += &format!(" --other-tables-from {STATE}");
-        }
+        let command = format!("rollback n {flags}");
         let (code, report) = self.with_dry_run(&command);
         if ![0, 3].contains(&code) {
             let violation =

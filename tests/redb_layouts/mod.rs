@@ -1,5 +1,6 @@
 //! Tests of redb logs whose layout raftlog does not know by name.
 
+mod ambiguous_records;
 mod changing_groups;
 mod confirmed;
 mod covered_gaps;

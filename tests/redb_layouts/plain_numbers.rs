@@ -66,7 +66,7 @@ fn a_counter_is_not_the_vote_of_a_group_that_has_not_voted() {
     let voted = records(&[("boots", 4), ("current_term", 6), ("voted_for", 2)]);
     let logs = [("log_1", rows(91..=120)), ("log_2", rows(91..=120))];
     write_redb(&case.path("n/raft.redb"), &logs, &[("meta_1", unvoted), ("meta_2", voted)]);
-    let layout = case.out("inspect n --layout");
+    let (layout, _) = case.raftlog(3, "inspect n --layout");
     assert_eq!(layout.matches("\nvote = ").count(), 1, "{layout}");
     assert!(layout.contains("key = \"voted_for\"\nvote = "), "{layout}");
 }
@@ -166,21 +166,70 @@ fn the_rollback_of_a_log_without_a_purge_mark_depends_on_its_snapshot() {
     let numbers = [("last_included_index", 90), ("last_included_term", 3), ("commit_index", 118)];
     let case = node(rows(91..=120), &numbers);
     case.says("migrate n --in-place", 0, &["unless the application deletes entries beyond"]);
-    case.says("inspect n -v", 0, &["last_included_index", "updating that record"]);
+    case.says("inspect n -v", 0, &["last_included_index", "at each snapshot"]);
 }
 
 #[test]
-fn the_rollback_of_a_split_names_its_flag() {
+fn the_rollback_of_a_split_needs_no_flag() {
     let case = empty_node();
     let numbers =
         [("current_term", 6), ("voted_for", 3), ("commit_index", 118), ("purged_index", 90)];
     let tables = [("state", records(&numbers)), ("orders", vec![("first", b"open".to_vec())])];
     write_redb(&case.path("n/raft.redb"), &[("raft_log", rows(91..=120))], &tables);
-    let line = "works, with `migrate --to redb` and --other-tables-from";
+    let line = "works, with `raftlog rollback`";
     let split = "migrate n --in-place --other-tables-to n/state.redb";
     case.says(split, 0, &[line, "with its state machine in state.redb"]);
     case.says("inspect n", 0, &[line]);
-    case.out("migrate n --to redb --in-place --other-tables-from n/state.redb");
+    case.says("rollback n", 0, &["other tables from n/state.redb"]);
+}
+
+#[test]
+fn a_row_beside_the_term_is_no_vote_merely_because_of_its_table() {
+    let case = empty_node();
+    let state = records(&[("current_term", 6), ("node_id", 1)]);
+    write_redb(&case.path("n/raft.redb"), &[("raft_log", rows(1..=120))], &[("hard_state", state)]);
+    case.says("inspect n --layout", 3, &["\"hard_state/node_id\".vote"]);
+    case.raftlog(12, "migrate n --to fastlog --in-place");
+}
+
+#[test]
+fn a_node_id_is_no_purge_mark() {
+    let case = node(rows(91..=120), &[("node_id", 90)]);
+    case.says("migrate n --to fastlog --in-place", 0, &["works, with `raftlog rollback`"]);
+}
+
+#[test]
+fn a_zero_beside_narrow_terms_may_be_two_numbers() {
+    let case = empty_node();
+    let row =
+        |index: u64| (index, [&(1 + index as u32 / 4).to_le_bytes()[..], b"set k=v"].concat());
+    let vote = json!({"term": 11, "voted_for": null}).to_string().into_bytes();
+    let mut state = records(&[("last_purged", 0)]);
+    state.push(("hard_state", vote));
+    write_redb(
+        &case.path("n/raft.redb"),
+        &[("log", (1..=40).map(row).collect())],
+        &[("meta", state)],
+    );
+    case.says("migrate n --to fastlog --in-place", 0, &["cannot write `purged`"]);
+}
+
+#[test]
+fn a_zero_beside_json_has_no_byte_order() {
+    let case = empty_node();
+    let row = |index| {
+        (index, json!({"index": index, "term": 1 + index / 20, "set": "x"}).to_string().into())
+    };
+    let vote = json!({"term": 3, "voted_for": null}).to_string().into_bytes();
+    let mut state = records(&[("commit", 0), ("last_purged", 0)]);
+    state.push(("hard_state", vote));
+    write_redb(
+        &case.path("n/raft.redb"),
+        &[("log", (1..=40).map(row).collect())],
+        &[("meta", state)],
+    );
+    let (_, layout, _) = crate::support::raftlog_in(&case.dir, &["inspect", "n", "--layout"]);
+    assert!(layout.contains("json term") && !layout.contains("\"u64le\""), "{layout}");
 }
 
 #[test]

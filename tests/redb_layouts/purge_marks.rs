@@ -193,7 +193,8 @@ fn a_mark_that_no_group_can_test_is_a_guess() {
     assert_eq!(node.roll_back(""), Outcome::Refused);
 
     // The guess names the other field.
-    let layout = fs::read_to_string(node.path("raft.layout")).unwrap();
+    let layout =
+        crate::support::confirmed_layout(&fs::read_to_string(node.path("raft.layout")).unwrap());
     let corrected = layout.replace("purged = \"protobuf 2\"", "purged = \"protobuf 3\"");
     fs::write(node.path("raft.layout"), corrected).unwrap();
     assert_eq!(node.roll_back("--redb-layout raft.layout"), Outcome::Right);
@@ -276,7 +277,9 @@ fn a_mark_whose_index_equals_its_term_is_rewritten_only_on_other_evidence() {
         assert!(node.run(&mut Rng::with_seed(1), 2));
         assert_eq!(node.roll_back(""), outcome, "{mark_key} {mark:?}");
         if outcome == Outcome::Refused {
-            let layout = fs::read_to_string(node.path("raft.layout")).unwrap();
+            let layout = crate::support::confirmed_layout(
+                &fs::read_to_string(node.path("raft.layout")).unwrap(),
+            );
             let guess = "purged = \"protobuf 2\"\npurged_term = \"protobuf 2\"";
             let fields = format!("purged = \"{index_field}\"\npurged_term = \"{term_field}\"");
             fs::write(node.path("raft.layout"), layout.replace(guess, &fields)).unwrap();
@@ -296,7 +299,7 @@ fn an_empty_log_does_not_make_a_counter_its_purge_mark() {
         node.check_readings();
         assert_eq!(node.convert(), Outcome::Right, "{key}");
         assert!(node.run(&mut Rng::with_seed(1), 1));
-        assert_eq!(node.roll_back(""), Outcome::Right, "{key}");
+        assert_eq!(node.roll_back("--redb-key other=prune_cycles"), Outcome::Right, "{key}");
         assert_eq!(node.violations, [""; 0]);
     }
 }

@@ -5,6 +5,9 @@ use std::path::Path;
 
 use raftlog::fastlog::{FastLog, Options};
 use raftlog::model::{Candidate, GroupId, LogIndex, LogState};
+use raftlog::store::redb::RedbStore;
+use raftlog::store::{LogSource, RedbSchema};
+use raftlog::vfs::os::OsFs;
 use serde_json::Value;
 
 use super::hints::{Trail, follow};
@@ -127,9 +130,10 @@ pub fn assert_repair_is_harmless(dir: &Path, source: &Contents) {
         return;
     }
     source.assert_same(&Contents::read(&dir.join("repaired.redb"), &source.own_types()));
-    convert(dir, "");
-    for group in read_fastlog(dir).into_values() {
-        assert_ne!(group.state.schema.as_deref(), Some("layout"), "repair wrote a copy");
+    let store = RedbStore::open(&OsFs, &dir.join(SOURCE), &RedbSchema::default(), None).unwrap();
+    for group in store.groups().unwrap() {
+        let schema = store.state(&group).unwrap().schema;
+        assert_ne!(schema.as_deref(), Some("layout"), "repair wrote a copy");
     }
 }
 

@@ -216,6 +216,7 @@ fn an_empty_table_for_the_purge_mark_may_come_back_with_the_state_machine() {
     );
     let mut state = Contents::read(&dir.path().join("state.redb"), &[]);
     state.create("last_purged", Type::Str, Type::Bytes);
+    std::fs::remove_file(dir.path().join("state.redb")).unwrap();
     state.write(&dir.path().join("old.redb"));
     goes_on(
         dir.path(),

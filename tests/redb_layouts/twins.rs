@@ -140,19 +140,13 @@ fn no_vote_is_0_if_the_file_shows_that_number_or_a_conf_state() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn an_encoding_whose_vote_raftlog_cannot_write_promises_no_rollback() {
+fn rows_in_the_applications_own_json_roll_back_without_a_layout() {
     let id = |index| vec![("term", json!(term_of(index))), ("index", json!(index))];
     let entry = |index| json_object(&[id(index), vec![("data", json!("set x"))]].concat());
     let state = |term| hard_state(json_object, term, json!(3));
     let contents = contents(1..=40, entry, &[("hard_state", state(9))]);
     let case = written(&contents);
-    assert_eq!(convert(&case), "export-to");
-    vote(&case, Some(Candidate::Id(3)));
-    case.raftlog(12, ROLL_BACK);
-
-    let case = written(&contents);
-    fs::write(case.path("raft.layout"), case.out("inspect raft.redb --layout")).unwrap();
-    case.raftlog(0, &format!("{CONVERT} --redb-layout raft.layout"));
+    assert_eq!(convert(&case), "migrate-with-layout", "the purge mark is unknown");
     vote(&case, Some(Candidate::Id(3)));
     case.raftlog(0, ROLL_BACK);
     assert_eq!(rolled_back(&case, "hard_state"), state(10));
@@ -196,12 +190,11 @@ fn a_small_number_beside_a_short_log_is_not_overwritten_as_its_commit_index() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_short_log_confirms_its_last_index_or_a_higher_number_as_the_commit_index() {
-    for (last, commit) in [(3, 3), (6, 4)] {
-        let case = after_commit(last, commit);
-        case.raftlog(0, ROLL_BACK);
-        assert_eq!(rolled_back(&case, "hard_state"), vote_before(10, last + 1));
-    }
+fn only_a_number_below_the_last_index_shows_that_it_is_the_commit_index() {
+    after_commit(3, 3).says(ROLL_BACK, 12, &["only guessed `commit`"]);
+    let case = after_commit(6, 4);
+    case.raftlog(0, ROLL_BACK);
+    assert_eq!(rolled_back(&case, "hard_state"), vote_before(10, 7));
 }
 
 /// Encodes an entry with an index and a term.

@@ -67,7 +67,6 @@ fn roll_back_without_groups(grouping: Grouping, has_started: bool) {
     if has_started {
         builder(&case).open_groups().unwrap().close().unwrap();
     }
-    case.says("migrate n --to redb --in-place", 12, &["--other-tables-from"]);
     // In a result without any table for entries, the final check finds no log.
     let is_unchecked = grouping == Grouping::TablesPerGroup && !has_started;
     case.raftlog(if is_unchecked { 3 } else { 0 }, ROLL_BACK);

@@ -286,7 +286,7 @@ fn assert_redb_reads_the_same(path: &Path, store: &dyn Store, format: RedbFormat
         };
         let (rows, keys) = match format {
             RedbFormat::V3 => rows_by_redb(path, &logs, &conf),
-            RedbFormat::V2 => rows_by_redb2(path, &logs, &conf),
+            _ => rows_by_redb2(path, &logs, &conf),
         };
         let ours: BTreeMap<u64, Vec<u8>> = ours
             .iter()

@@ -219,7 +219,11 @@ fn there_and_back(dir: &TempDir, source: &Path, read: Read, go_on: fn(&Path)) ->
     let joined = join(&log, &state, place(dir, "joined"));
     assert_eq!(read(&joined), (later, before.1.clone(), Some(2_000)));
     assert_eq!(file_format(&joined), file_format(source));
+    // Another file is accepted only in place of a missing one.
+    let aside = place(dir, "aside");
+    fs::rename(&state, &aside).unwrap();
     assert_eq!(read(&join(&log, source, place(dir, "with-stale-log"))), before);
+    fs::rename(&aside, &state).unwrap();
     state
 }
 
@@ -308,11 +312,11 @@ fn the_state_machine_of_a_real_node_leaves_and_comes_back() {
     assert!(!support::succeed(&["inspect", "--state", text(&log)]).contains("last_applied"));
 
     let back = place(&dir, "back");
+    let aside = place(&dir, "aside");
+    fs::rename(&state, &aside).unwrap();
     let error = refused_for("state-machine", &log, &back, &["--to", "redb"]);
-    assert!(
-        first_hint(&error).ends_with(&format!(" --other-tables-from {}", text(&state))),
-        "{error}"
-    );
+    fs::rename(&aside, &state).unwrap();
+    assert!(first_hint(&error).contains("--other-tables-from"), "{error}");
     migrate_and_check(&log, &back, &["--to", "redb", "--allow-loss", "state-machine"]);
 }
 

@@ -96,7 +96,15 @@ fn repeat_and_check(name: &str, sample: &str, check: impl Fn(&Release)) {
         let procedure = Procedure::deserialize(procedure).expect("a procedure");
         unpack_folder(nodes, &format!("{version}/{node}"), release.dir());
         for (command, released_code) in procedure.runs {
-            let (code, out, err) = raftlog_in(release.dir(), &Vec::from_iter(command.split(' ')));
+            let run = |line: &str| raftlog_in(release.dir(), &Vec::from_iter(line.split(' ')));
+            let (mut code, mut out, mut err) = run(&command);
+            // Once the imported store is gone, the keys of an earlier import must be confirmed.
+            if let Some((_, step)) =
+                err.split_once("source of the application's redb store, and add ")
+            {
+                let (flags, _) = step.split_once(". ").expect("the end of the step");
+                (code, out, err) = run(&format!("{command} {flags}"));
+            }
             // A warning may disappear, but a new warning would stop a script.
             let succeeded = code == 0 || code == released_code;
             // A node that has run beside its redb file needs the upgrade step before its next start.

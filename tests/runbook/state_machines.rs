@@ -320,22 +320,17 @@ fn a_failed_rollback_can_be_run_again() {
 fn the_scripts_of_the_page_run_through_and_back() {
     for variables in [&[LOG][..], &[LOG, NEW_LOG], &[LOG, STATE]] {
         let nodes = Nodes::new(variables);
-        let refuses_without_state = |number| {
-            let before = nodes.cluster.files();
-            assert!(nodes.run_page(12, number, &[LOG]).contains("set STATE"));
-            assert!(nodes.cluster.files() == before);
-        };
         if variables.contains(&STATE) {
-            refuses_without_state(1);
+            let before = nodes.cluster.files();
+            assert!(nodes.run_page(12, 1, &[LOG]).contains("set STATE"));
+            assert!(nodes.cluster.files() == before);
         }
         nodes.run_page(0, 1, variables);
         let data = nodes.cluster.data("n1");
         succeed(&["verify", "--strict", text(&data)]);
         write_to(&data.join(new_log_in(variables, USUAL_PLACE)));
-        if variables.contains(&STATE) {
-            refuses_without_state(2);
-        }
-        nodes.run_page(0, 2, variables);
+        // The FastLog records the state machine.
+        nodes.run_page(0, 2, if variables.contains(&STATE) { &[LOG] } else { variables });
         nodes.assert_back(1);
     }
 }

@@ -506,3 +506,10 @@ pub const NOT_DKRONS_FILE: &str = "peers.info";
 
 /// What `dump` and `inspect` print on standard error when they show contents.
 pub const SECRETS_NOTE: &str = "note: this output shows stored data, which may contain secrets\n";
+
+/// A printed layout whose guesses the user has confirmed, by deleting their section.
+pub fn confirmed_layout(printed: &str) -> String {
+    let mut sections = Vec::from_iter(printed.split("\n\n"));
+    sections.retain(|section| !section.contains("\n[guessed]\n"));
+    sections.join("\n\n")
+}

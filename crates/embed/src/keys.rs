@@ -3,8 +3,8 @@
 //! A rollback must write the vote and the other records exactly where the old program reads them.
 //! There are three sources for the name of a key, in this order of precedence:
 //!
-//! 1. The program gives it, with `redb_key` or through the published store of `redb_schema`.
-//! 2. The group already has it, in its note or as the key of a stored value.
+//! 1. The old redb file has shown it. Such a key never moves, and another declaration is refused.
+//! 2. The program gives it, with `redb_key` or through the published store of `redb_schema`.
 //! 3. The documented name is used, and is noted as *assumed*.
 
 use std::path::Path;
@@ -13,6 +13,7 @@ use crate::builder::Settings;
 use crate::{Error, Value};
 use raftlog_model::LogState;
 use raftlog_store_core::formats::embedded::{GroupLayout, KeyNote, Record};
+use raftlog_store_core::formats::redb::described::RecordedLayout;
 
 /// A key that the program has named.
 #[derive(Clone)]
@@ -69,7 +70,11 @@ impl Settings {
         let has_value = state.stable.contains_key(&layout.key(state, record));
         // Earlier releases did not record whether a name was the program's own.
         let is_certain = given.is_some() || noted.map_or(has_value, |key| !key.assumed);
-        let may_move = !has_value || noted.is_none_or(|key| key.assumed);
+        let is_seen = has_value && self.is_from_old_file(&layout, state, record);
+        if is_seen {
+            self.refuse_other_key(path, &layout, state, record)?;
+        }
+        let may_move = !is_seen && (!has_value || noted.is_none_or(|key| key.assumed));
 
         let mut key = self.stored_key(path, &layout, state, record, given.as_ref())?;
         if may_move && let Some(given) = given {
@@ -80,6 +85,45 @@ impl Settings {
         note.assumed = !is_certain;
         state.note = GroupLayout::note_with_key(&state.note, record, note);
         Ok(key)
+    }
+
+    /// Whether the group has `record` under the key of its redb file, and no adapter has run on it yet.
+    fn is_from_old_file(&self, layout: &GroupLayout, state: &LogState, record: Record) -> bool {
+        if layout.is_opaque().is_some() || self.has_own_store {
+            return false;
+        }
+        match layout.key_note(record) {
+            Some(noted) => !noted.assumed,
+            // A conversion by a layout notes the key of each record that the file has whole.
+            None => {
+                RecordedLayout::of_copied_rows(state).is_none() && layout.has_known_tables(state)
+            }
+        }
+    }
+
+    /// Refuses a declaration that contradicts the old file. The old program would not find its record.
+    fn refuse_other_key(
+        &self,
+        path: &Path,
+        layout: &GroupLayout,
+        state: &LogState,
+        record: Record,
+    ) -> Result<(), Error> {
+        let Some(Declared { name, .. }) = self.declared(record) else { return Ok(()) };
+        let stored = layout.key(state, record);
+        // A stable key may begin with its table and its group.
+        let prefix = stored.strip_suffix(name.as_bytes());
+        let is_same_row = matches!(prefix, Some([] | [.., b'/' | b',']));
+        if is_same_row || state.stable.contains_key(&layout.find_key(state, name)) {
+            return Ok(());
+        }
+        let stored = stored.escape_ascii();
+        let what = format!(
+            "the application declares the key \"{name}\" for the {}, but its redb file has that record \
+             under \"{stored}\". Remove that `redb_key` call, because the file shows the key",
+            word(record)
+        );
+        Err(Error::refused(path, what))
     }
 
     /// The key that the program has declared for `record`, or else the key of its published store.

@@ -16,8 +16,6 @@ pub enum Unfit {
     NotSmaller(&'static str),
     /// The file also holds this table, which a copy would not have.
     OtherContents(String),
-    /// redb 2 wrote the file in format 3, and could not open a copy.
-    OfRedb2InFormat3,
 }
 
 /// Checks that a copy would be smaller and could replace the log.
@@ -31,7 +29,6 @@ pub fn check_fit(opened: Input<'_>) -> Result<(), Unfit> {
     match opened.store.other_contents().into_iter().next() {
         // A migration copies the other tables of a redb file.
         Some((name, _)) if opened.store.format() != Format::Redb => Err(Unfit::OtherContents(name)),
-        _ if opened.store.is_of_redb_2_in_format_3() => Err(Unfit::OfRedb2InFormat3),
         _ => Ok(()),
     }
 }

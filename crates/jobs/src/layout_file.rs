@@ -5,7 +5,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::model::{GroupId, LogState};
-use crate::store::embedded::GroupLayout;
+use crate::store::embedded::{Answers, GroupLayout};
 use crate::store::redb::described::{
     ConfirmedLayout, LayoutPart, LogLayout, VALUE_CHARS_MAX, settle_vote, shortened,
 };
@@ -19,9 +19,10 @@ const MESSAGE_CHARS_MAX: usize = 400;
 /// A known key is suggested if it is at least so similar, on a scale from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.6;
 
-/// The layout file that the program has given to a group.
-pub fn text_in(state: &LogState) -> Option<&[u8]> {
-    state.stable.get(LAYOUT_KEY).map(|value| &*value.bytes)
+/// The layout file that the operator has given to a converted group, or else that of its program.
+pub fn text_in(state: &LogState) -> Option<Vec<u8>> {
+    let of_program = || state.stable.get(LAYOUT_KEY).map(|value| value.bytes.to_vec());
+    Answers::layout_in(state).map(String::into_bytes).or_else(of_program)
 }
 
 /// Reads the term and vote of a group by the layout file that the program has given to it, as a rollback
@@ -31,7 +32,7 @@ pub(crate) fn settle_by_stored_layout(state: &mut LogState, store: &dyn Store, g
     if GroupLayout::of(state).is_some() {
         return;
     }
-    let Some(layout) = text_in(state).and_then(|text| parse(text).ok()) else { return };
+    let Some(layout) = text_in(state).and_then(|text| parse(&text).ok()) else { return };
     let Some(own) = store.own_hard_state(group) else { return };
     state.hard = own;
     settle_vote(state, store, group, Some(&layout));
@@ -44,7 +45,7 @@ pub(crate) fn confirmed_in(store: &dyn Store, options: &OpenOptions) -> Option<C
     }
     let of_program = || {
         let state = store.state(store.groups().ok()?.first()?).ok()?;
-        parse(text_in(&state)?).ok()
+        parse(&text_in(&state)?).ok()
     };
     ConfirmedLayout::of(store, LogLayout::given_in(&options.redb).or_else(of_program))
 }

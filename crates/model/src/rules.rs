@@ -51,6 +51,8 @@ pub enum PurgeMark {
     Enough,
     /// Like [`PurgeMark::Enough`], but the program does not start if the record is missing.
     Needed,
+    /// Like [`PurgeMark::Needed`], but the program's own store may derive the record from its first entry.
+    NeededOrDerived,
     /// The program keeps the record, the members and its state machine in another store, which
     /// raftlog has not read.
     Elsewhere,
@@ -357,7 +359,8 @@ impl<'s> Checker<'s> {
         let is_explained = record.is_some_and(|purged| before <= Some(purged.index));
         // Most logs begin at 1, even if the format allows an entry 0.
         let begins_late = head.index > self.surroundings.index_usual_min.max(LogIndex(1));
-        if begins_late && record.is_none() && purge_mark == PurgeMark::Needed {
+        let is_needed = matches!(purge_mark, PurgeMark::Needed | PurgeMark::NeededOrDerived);
+        if begins_late && record.is_none() && is_needed {
             findings.push(self.missing_purge_record(head));
             return;
         }
@@ -379,14 +382,24 @@ impl<'s> Checker<'s> {
     }
 
     fn missing_purge_record(&self, first: &EntryHead) -> Finding {
+        let (severity, effect) = if self.surroundings.purge_mark == PurgeMark::Needed {
+            (Severity::Error, ": the application looks for entry 1 and fails to start")
+        } else {
+            (
+                Severity::Warning,
+                ". Unless the application derives the start of its log from its first entry, it looks \
+                 for entry 1 and fails to start, and the node must rejoin under a new id. If it does derive \
+                 it, `import_from` moves it to FastLog",
+            )
+        };
         let message = format!(
-            "the log begins at {}, but no purge of earlier entries is recorded: the application \
-             looks for entry 1 and fails to start",
+            "the log begins at {}, but no purge of earlier entries is recorded{effect}",
             first.index
         );
         let before = first.index.previous().unwrap_or_default();
         let values = Values::new(format!("a record that entries up to {before} were purged"), None);
-        self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(first))
+        let fault = self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(first));
+        fault.as_severity(severity)
     }
 
     fn gap_after_snapshot(&self, snapshot: LogId, first: &EntryHead) -> Finding {

@@ -58,7 +58,7 @@ async fn open_redb(path: PathBuf) -> Result<RedbLog> {
     RedbLog::new(Arc::new(Database::create(path)?), "logs", "meta")
 }
 
-/// Optional: with these names, `raftlog migrate --to redb` can roll back too.
+/// Optional: with these names, `raftlog rollback` can roll back too.
 fn with_redb_names(
     builder: Builder<LogStore<Types, Postcard>>,
 ) -> Builder<LogStore<Types, Postcard>> {

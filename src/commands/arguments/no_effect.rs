@@ -32,7 +32,7 @@ enum When {
 type Rule = (&'static str, &'static str, When, &'static str);
 
 const READERS: &str = "inspect dump ls get export summary verify diff compare recover simulate \
-                       backup migrate compact repair rewind";
+                       backup migrate rollback compact repair rewind";
 const REFERENCE: &str = "explain schema completions man runbook";
 const REDB: &str = "redb-layout redb-schema redb-logs-table redb-conf-table redb-codec \
                     redb-group-pattern redb-file-pattern";
@@ -152,7 +152,7 @@ pub(crate) fn print_note(session: &Session, flag: &str, why: &str) {
 /// The values of `--allow-loss` that name nothing which this command can lose, each with the reason.
 fn unused_consents(line: &Line) -> Vec<(String, &'static str)> {
     let command = line.grammar.command;
-    let is_conversion = lists("migrate compact", command);
+    let is_conversion = lists("migrate rollback compact", command);
     let why_unused = |consent| match consent {
         Consent::Conversion(crate::migrate::LossName::OtherTables) if command == "compact" => {
             Some("compact never leaves out other tables")

@@ -51,7 +51,8 @@ fn layout_of(store: &dyn Store) -> std::result::Result<Option<PrintedLayout>, St
         return Ok(Some(printed));
     }
     let state = store.groups()?.first().map(|group| store.state(group)).transpose()?;
-    let of_program = state.as_ref().and_then(layout_file::text_in).map(layout_file::parse);
+    let of_program =
+        state.as_ref().and_then(layout_file::text_in).map(|text| layout_file::parse(&text));
     Ok(match of_program {
         Some(Ok(layout)) => Some(layout.printed()),
         Some(Err(why)) => {

@@ -178,9 +178,6 @@ impl Copying<'_> {
                 // The hints that avoid a loss come before the hint that accepts it.
                 failure
                     .hints
-                    .splice(..0, unread::rollback_hints(&context, opened, self.request, plan));
-                failure
-                    .hints
                     .splice(..0, other_tables::hints(&context, self.original, self.job, plan));
             }
             report_refused_plan(session, self.job, *outcome, &failure, answer);

@@ -6,13 +6,14 @@ use crate::change::{Changed, Installation, Node};
 use crate::commands::migrate::copying::{Destination, copy, rehearse};
 use crate::commands::migrate::job::Job;
 use crate::commands::migrate::original::Original;
-use crate::commands::migrate::{other_tables, retiring};
+use crate::commands::migrate::{answering, other_tables, retiring};
 use crate::in_place::{Conversion, IMPORT_INSTEAD, Planned, TwoLogs, conditions};
 use crate::migrate::{Occupant, occupant};
 use crate::model::change::Losses;
 use crate::store::journal::resolved;
 use crate::store::open::app_files::is_same_place;
 use crate::store::{Format, Input, OpenStore, Recognised};
+use crate::ui::changing::InPlace;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::report::migration::Migrated;
@@ -46,12 +47,20 @@ pub(super) fn in_place(
         return retiring::retire(session, job, &conversion, logs, node, answer);
     }
     let original = Original::open_for(session, job, path, answer)?;
+    if job.is_rollback && original.opened.store.format() != Format::FastLog {
+        return report_no_fastlog(&original, node, answer);
+    }
     if conversion.is_done(original.session.fs.as_ref(), &original.opened) {
+        if let Some(answers) = conversion.new_answers(&original.opened) {
+            return answering::record(&conversion, &answers, &original, node, answer);
+        }
         node.report(Changed::unneeded(), None, answer);
         answer.text = already_converted_text(&original);
         answer.next.steps(retiring::step_for_distant_source(session, &original.opened));
         return Ok(());
     }
+    let mut conversion =
+        conversion.with_recorded_state(original.session.fs.as_ref(), &original.opened);
     if let Some(file) = &job.other_tables_to {
         other_tables::new_file(session, job, file)?;
     }
@@ -102,6 +111,28 @@ pub(super) fn in_place(
     }
     node.carry_out(&change, allowed, answer).inspect_err(|_| forget_copy(answer))?;
     finish_steps(answer);
+    Ok(())
+}
+
+/// The answer of `rollback` for a node that is not on FastLog.
+fn report_no_fastlog(
+    original: &Original<'_>,
+    node: InPlace<'_>,
+    answer: &mut Answer<Migrated>,
+) -> Result<()> {
+    let path = words::path(original.path);
+    let format = original.opened.store.format();
+    if format != Format::Redb {
+        let message =
+            format!("{path}: expected a FastLog, found a log in {format}; nothing was changed");
+        let revert = original.session.context(original.path).on_path("revert");
+        let step =
+            Step::both("to undo raftlog's last change, if the server has not run since", revert);
+        return Err(Failure::new(Kind::Refused, message).hints([step]));
+    }
+    node.report(Changed::unneeded(), None, answer);
+    let done = original.session.out.good("done");
+    answer.text = format!("{done}  {path}: the log is already in redb, so nothing was changed\n");
     Ok(())
 }
 
@@ -254,8 +285,8 @@ pub(super) fn step_after_rollback(
             return None;
         }
         let say = format!(
-            "the old application opens {}, not this copy: to roll the node back, use --in-place \
-             without a target",
+            "the old application opens {}, not this copy: to roll the node back, use `raftlog \
+             rollback`",
             words::path(old_log)
         );
         return Some(Step::say(say));

@@ -28,6 +28,8 @@ pub struct Job {
     pub other_tables_from: Option<PathBuf>,
     /// Whether the copy is installed in the node of the source.
     pub is_in_place: bool,
+    /// Whether only a FastLog is converted, so that a repeated run changes nothing.
+    pub is_rollback: bool,
     /// Whether a warning prevents that installation.
     pub is_strict: bool,
     /// What the installation may lose, apart from what the copy loses.
@@ -65,8 +67,9 @@ impl Job {
             request: request(session, arguments, format),
             target: arguments.target.clone(),
             other_tables_to: arguments.other_tables_to.clone(),
-            other_tables_from: arguments.other_tables_from.clone(),
+            other_tables_from: arguments.rollback.other_tables_from.clone(),
             is_in_place: arguments.in_place,
+            is_rollback: arguments.is_rollback_command,
             is_strict: arguments.strict,
             allowed_beside_copy: loss.allowed(),
             replaces_partial: arguments.target_args.yes,
@@ -100,6 +103,7 @@ impl Job {
             other_tables_to: None,
             other_tables_from: None,
             is_in_place: out.is_none(),
+            is_rollback: false,
             is_strict: false,
             allowed_beside_copy: Losses::NONE,
             replaces_partial: target_args.yes,
@@ -130,7 +134,8 @@ fn open_options(session: &Session, arguments: &Migrate, format: Format) -> OpenO
     if !arguments.group_of.is_empty() {
         return options;
     }
-    let options = OpenOptions { format: arguments.from, ..options };
+    let options =
+        OpenOptions { format: arguments.from, whole_rows: format == Format::FastLog, ..options };
     // Only these formats can store the rows of a redb table without decoding them.
     let keeps_rows = matches!(format, Format::Redb | Format::FastLog);
     if keeps_rows { options } else { layout_file::decoding(options) }
@@ -159,9 +164,9 @@ fn request(session: &Session, arguments: &Migrate, format: Format) -> Request {
         request.durability = arguments.durability;
     }
     request.time_form = arguments.time_form;
-    request.to_redb_schema.clone_from(&arguments.to_redb_schema);
-    request.redb_format = arguments.redb_format;
-    request.redb_keys.clone_from(&arguments.redb_key);
+    request.to_redb_schema.clone_from(&arguments.rollback.to_redb_schema);
+    request.redb_format = arguments.rollback.redb_format;
+    request.redb_keys.clone_from(&arguments.rollback.redb_key);
     request.destined.clone_from(&arguments.destined);
     request
 }
@@ -202,13 +207,15 @@ fn check_flags(session: &Session, arguments: &Migrate, to: Format) -> Result<()>
         if context.has_flag("--raft-duration") { "--raft-duration" } else { "--durability" };
     // For raft-fastlog, the report says where the level belongs.
     let has_level = arguments.durability.is_some() && to != Format::RaftFastlog;
+    // A conversion to FastLog records the keys for its rollback.
+    let has_keys = !arguments.rollback.redb_key.is_empty() && to != Format::FastLog;
     let flags = [
         (level_flag, has_level, Format::FastLog),
         ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
-        ("--other-tables-from", arguments.other_tables_from.is_some(), Format::Redb),
-        ("--redb-format", arguments.redb_format.is_some(), Format::Redb),
-        ("--redb-key", !arguments.redb_key.is_empty(), Format::Redb),
-        ("--to-redb-schema", arguments.to_redb_schema.is_some(), Format::Redb),
+        ("--other-tables-from", arguments.rollback.other_tables_from.is_some(), Format::Redb),
+        ("--redb-format", arguments.rollback.redb_format.is_some(), Format::Redb),
+        ("--redb-key", has_keys, Format::Redb),
+        ("--to-redb-schema", arguments.rollback.to_redb_schema.is_some(), Format::Redb),
         ("--time-form", arguments.time_form.is_some(), Format::BoltDb),
     ];
     let wrong = flags.into_iter().find(|(_, is_given, format)| *is_given && to != *format);

@@ -139,7 +139,8 @@ pub(super) fn hints(
         Vec::new()
     } else if job.other_tables_from.is_some() {
         vec![Step::say(
-            "set --other-tables-from to the redb file that this node's state machine used last",
+            "set --other-tables-from to the redb file that this node's state machine used last, or omit \
+             it if the FastLog records that file",
         )]
     } else if let Some(OtherTablesHint::Existing(file)) = hint {
         let command = context.rerun_with(&format!("--other-tables-from {}", quoted_path(&file)));

@@ -40,7 +40,8 @@ pub(super) fn report(
     failure: Option<&Failure>,
     answer: &mut Answer<Migrated>,
 ) {
-    let Listed { outcome, unconfirmed, rollback_gaps, vote_warning, left_out_logs, .. } = listed;
+    let Listed { outcome, unconfirmed, rollback_obstacles, vote_warning, left_out_logs, .. } =
+        listed;
     let Outcome { mut migration, findings } = outcome;
     if let Some(level) = job.unstored_durability {
         migration.plan.notes.push(format!(
@@ -48,7 +49,7 @@ pub(super) fn report(
              the server with --raft-duration {level}"
         ));
     }
-    let rollback = rollback_gaps.map(|gaps| Rollback::new(&gaps, job.other_tables_to.is_some()));
+    let rollback = rollback_obstacles.as_deref().map(Rollback::new);
     let shown = shown_in_text(session, job, &migration, &usual, rollback.as_ref());
     // The JSON has every note, whatever the text leaves out.
     if let Some(rollback) = &rollback {
@@ -113,14 +114,7 @@ fn shown_in_text(
         "a new log".clone_into(&mut plan.target);
     }
     if let Some(rollback) = rollback {
-        let is_verbose = !session.out.is_brief;
-        let is_short = !is_verbose && !job.request.dry_run;
-        let sentence =
-            if is_short { rollback.short_sentence() } else { rollback.sentence(is_verbose) };
-        plan.notes.push(format!("rollback: {sentence}"));
-        if is_verbose {
-            plan.notes.extend(rollback.details());
-        }
+        plan.notes.extend(rollback.notes(!session.out.is_brief));
     }
     shown
 }

@@ -2,7 +2,7 @@
 
 use crate::commands::migrate::unfit::with_target_format;
 use crate::migrate::layout_file::text_in;
-use crate::migrate::{LossName, Plan, Request};
+use crate::migrate::{LossName, Request};
 use crate::store::codec::ValueCodec;
 use crate::store::redb::described::{LogLayout, RecordedLayout};
 use crate::store::{Format, OpenStore};
@@ -23,13 +23,18 @@ pub(super) fn add_hints(
     let lacks_vote = !unread.places_of_vote.is_empty()
         && !request.allow_loss.contains(&LossName::Term)
         && request.redb.codec != Some(ValueCodec::Raw);
+    // The refusal of such a file already says what to do.
+    if LogLayout::refuse_guesses_in(&request.redb).is_err() {
+        return;
+    }
     match failure.kind {
         Kind::Refused if !unread.misfits.is_empty() => {
             failure.hints = steps("correct the fields that do not match the data")
         }
         Kind::Refused if !unread.guesses.is_empty() => {
-            failure.hints =
-                steps("compare the candidate layout with the application's source code");
+            failure.hints = steps(
+                "compare each line under [guessed] with the application's source code. Delete the line if it is right, and otherwise correct its field",
+            );
             if unread.absent_vote.is_some() && unread.guesses.len() == 1 {
                 let say = "if the application keeps its term and vote in another file, keep that \
                            file, and add --allow-loss term to convert only the entries";
@@ -70,28 +75,6 @@ fn hints_for_undecodable(context: &Context, opened: &OpenStore, request: &Reques
         let say = "without the layout file, raftlog may recognise the encoding";
         hints.push(Step::both(say, context.without(layout_file::FLAG)));
     }
-    hints
-}
-
-/// The hints that give a record its place, if the rollback of this `plan` would lose it. They come
-/// before the hint that accepts the loss.
-pub(super) fn rollback_hints(
-    context: &Context,
-    opened: &OpenStore,
-    request: &Request,
-    plan: &Plan,
-) -> Vec<Step> {
-    let places = [(LossName::SnapshotMarker, "`purged`"), (LossName::CommitIndex, "`commit`")];
-    let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);
-    let fields: Vec<_> =
-        places.iter().filter(|(loss, _)| is_refused(*loss)).map(|(_, field)| *field).collect();
-    if fields.is_empty() || request.to != Format::Redb || !has_layout(opened, request) {
-        return Vec::new();
-    }
-    let to_do = format!("add the record in which the application stores {}", fields.join(" and "));
-    let mut hints = layout_file::steps(context, &request.redb, &to_do);
-    hints.push(Step::say("or, with an adapter, let `export_to` write the application's store"));
-    hints.push(Step::say("if the application stores no such record, accept the loss instead"));
     hints
 }
 

@@ -11,10 +11,10 @@ use crate::ui::report::{
 use crate::{backup, bench, compare, inspect, simulate};
 
 /// Commands that print JSON.
-pub(crate) const ALL_NAMES: [&str; 22] = [
+pub(crate) const ALL_NAMES: [&str; 23] = [
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
     "simulate", "repair", "formats", "bench", "summary", "rewind", "export", "apply", "revert",
-    "discard", "ls", "get", "dump",
+    "discard", "ls", "get", "dump", "rollback",
 ];
 
 /// What `inspect` prints: the envelope of an overview, or each line of a stream.
@@ -100,7 +100,9 @@ pub fn of(command: &str) -> Option<Schema> {
         "inspect" => schema_for!(Inspect),
         "dump" => schema_for!(Dump),
         "verify" => schema_for!(AdvisedEnvelope<VerdictsWithStart>),
-        "migrate" | "compact" => schema_for!(AdvisedEnvelope<super::migration::Migrated>),
+        "migrate" | "rollback" | "compact" => {
+            schema_for!(AdvisedEnvelope<super::migration::Migrated>)
+        }
         "backup" => schema_for!(AdvisedEnvelope<backup::BackupResult>),
         "restore" => schema_for!(AdvisedEnvelope<backup::RestoreResult>),
         "diff" => schema_for!(AdvisedEnvelope<compare::Difference>),

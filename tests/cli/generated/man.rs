@@ -11,7 +11,7 @@ use raftlog::report::Exit;
 use super::trim_lines;
 
 /// The pages to which the page of each command refers, besides that of the program.
-const RELATED: [(&str, &[&str]); 27] = [
+const RELATED: [(&str, &[&str]); 28] = [
     ("inspect", &["dump", "ls", "verify", "diff", "formats"]),
     ("dump", &["inspect", "ls", "diff"]),
     ("ls", &["get", "export", "inspect"]),
@@ -23,7 +23,11 @@ const RELATED: [(&str, &[&str]); 27] = [
     ("backup", &["restore", "verify", "export"]),
     ("restore", &["backup", "verify", "revert"]),
     ("export", &["ls", "get", "backup"]),
-    ("migrate", &["runbook", "verify", "diff", "apply", "revert", "discard", "formats"]),
+    (
+        "migrate",
+        &["rollback", "runbook", "verify", "diff", "apply", "revert", "discard", "formats"],
+    ),
+    ("rollback", &["migrate", "inspect", "revert", "discard"]),
     ("compact", &["migrate", "apply", "discard"]),
     ("runbook", &["migrate", "compare", "backup"]),
     ("repair", &["verify", "restore", "rewind", "apply", "revert", "explain"]),

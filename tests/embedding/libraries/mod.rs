@@ -53,11 +53,14 @@ fn a_log_of_openraft_without_its_purge_mark_needs_a_new_id() {
     let case = nodes();
     let (_, layout, _) = raftlog_in(&case.dir, &["inspect", "--layout", "rejoin/redb-stuck"]);
     fs::write(case.dir.join("layout.toml"), layout).unwrap();
-    for node in ["redb-stuck", "redb-stuck --redb-layout layout.toml", "fastlog-stuck"] {
-        case.says(&format!("verify rejoin/{node}"), 1, &["R107", "new id", "add_learner"]);
-        assert_eq!(case.start(&format!("rejoin/{node}"))["answer"], "no");
-        case.says(&format!("repair rejoin/{node} --in-place --allow-loss"), 12, &["new id"]);
+    // The application's own store may derive the mark.
+    for node in ["redb-stuck", "redb-stuck --redb-layout layout.toml"] {
+        case.says(&format!("verify rejoin/{node}"), 3, &["R107", "new id"]);
+        assert_eq!(case.start(&format!("rejoin/{node}"))["answer"], "unknown");
     }
+    case.says("verify rejoin/fastlog-stuck", 1, &["R107", "new id", "add_learner"]);
+    assert_eq!(case.start("rejoin/fastlog-stuck")["answer"], "no");
+    case.says("repair rejoin/fastlog-stuck --in-place --allow-loss", 12, &["new id"]);
     assert!(!openraft_cluster::starts(&case.dir.join("rejoin/fastlog-stuck/log.fastlog")));
     case.says("verify rejoin/fastlog-healthy", 0, &[]);
 }

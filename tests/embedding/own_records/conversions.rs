@@ -80,7 +80,7 @@ fn the_adapter_refuses_an_opaque_snapshot_and_rows_that_are_not_its_own() {
         assert!(!refusal.contains("raftlog verify"), "{refusal}");
         let plan = case.says(&format!("{conversion} --dry-run"), 3, &["next: do not convert"]);
         assert!(!plan.contains("raftlog migrate"), "{plan}");
-        let printed = case.says(conversion, 3, &["next: the adapter for raft-rs will not start"]);
+        let printed = case.says(conversion, 3, &["next: the adapter will not start"]);
         assert!(!printed.contains("start the FastLog build"), "{printed}");
         let error = adapter(&case).open().unwrap_err().to_string();
         assert!(error.contains("`import_from`"), "{error}");
@@ -188,11 +188,11 @@ fn a_second_conversion_changes_only_what_an_option_asks_for() {
 fn inspect_has_the_details_of_the_rollback_before_and_after_the_conversion() {
     let case = field();
     case.says("inspect 03-bincode -v", 0, &["--redb-layout"]);
-    case.says("migrate 03-bincode --in-place", 0, &["works until", "inspect -v"]);
+    case.says("migrate 03-bincode --in-place", 0, &["works until", "purged=none"]);
     case.says("inspect 03-bincode -v", 0, &["works until", "--redb-layout"]);
-    // The only gap is the purge mark: "no vote" can be written.
+    // Only the purge mark and the snapshot are asked for: "no vote" can be written.
     let plan = Tables::of("hazel-steady").node().report(0, "migrate n --dry-run");
-    assert_eq!(plan["result"]["rollback"]["reasons"].as_array().unwrap().len(), 1, "{plan}");
+    assert_eq!(plan["result"]["rollback"]["reasons"].as_array().unwrap().len(), 2, "{plan}");
 }
 
 #[test]

@@ -15,7 +15,7 @@ const SPLIT: &str = "--other-tables-to n/state.redb";
 
 fn after_run(tables: &Tables, flags: &str, compaction: Compaction) -> Case {
     let case = tables.node();
-    case.raftlog(0, &format!("migrate n --in-place {flags}"));
+    case.raftlog(0, &format!("migrate n --in-place --redb-key other=incarnation {flags}"));
     run_on(adapter(&case), compaction);
     case
 }

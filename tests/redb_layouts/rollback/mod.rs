@@ -21,7 +21,7 @@ use super::generator::{Files, History, Start, Step};
 use super::property::seeds_or;
 use super::rules::{FASTLOG, SOURCE, goes_on};
 use super::tables::Contents;
-use crate::support::{ci_or_deep, copy_tree, quick_or_ci, raftlog_in};
+use crate::support::{ci_or_deep, confirmed_layout, copy_tree, quick_or_ci, raftlog_in};
 
 pub use self::engine::run_on_engine;
 
@@ -79,7 +79,7 @@ fn layout_of_peer(program: &impl Program, histories: &[History], given: Option<&
         fs::write(dir.path().join(LAYOUT), given).unwrap();
         command += &format!(" --redb-layout {LAYOUT}");
     }
-    goes_on(dir.path(), &command)
+    confirmed_layout(&goes_on(dir.path(), &command))
 }
 
 struct Node<P: Program> {

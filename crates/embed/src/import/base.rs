@@ -118,7 +118,7 @@ impl Base {
                 );
                 return warn(old, &what);
             }
-            Base::Shared(_) if !has_imported_groups(log) => {
+            Base::Shared(_) if !has_imported_groups(log) && !is_split(log) => {
                 let what = "a group that was removed on FastLog is still in this store, unless the \
                     application has deleted it there too";
                 return warn(old, what);
@@ -138,21 +138,25 @@ fn shared_store(log: &Log, old: &Path) -> Result<Option<PathBuf>, Error> {
     let settings = &log.settings;
     let node = node_record::read(settings, log.engine());
     node_record::refuse_other_state(settings, log.engine(), &node)?;
-    let mut groups = node_record::groups_of(log.engine());
-    let is_split = groups.any(|(.., state)| whereabouts(&state) == Some(Whereabouts::SplitOff));
     match state_machine_of(settings, old) {
         Some(path) if Files(&settings.fs).old_log(&path)? == OldLog::Present => Ok(Some(path)),
         Some(path) => {
             let what = "the store of the state machine is missing. Put it back, and export again";
             Err(Error::Import { path, what: what.to_owned() })
         }
-        None if is_split => {
+        None if is_split(log) => {
             let what = "expected the store of the state machine, which was stored together with \
                 the log, found none. Specify it with `other_tables_to`";
             Err(Error::Import { path: settings.path.clone(), what: what.to_owned() })
         }
         None => Ok(None),
     }
+}
+
+/// Whether a conversion has given the state machine a file of its own, which then has no log.
+fn is_split(log: &Log) -> bool {
+    let mut groups = node_record::groups_of(log.engine());
+    groups.any(|(.., state)| whereabouts(&state) == Some(Whereabouts::SplitOff))
 }
 
 /// Whether `import_from` has kept a store. `import_redb` keeps one too, but that has nothing of its own.

@@ -13,7 +13,8 @@ use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Severity};
 use raftlog_store_core::api::{LogSource, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{
-    Forecast, GroupLayout, Record, RestartVote, RollbackRoute, fold_records, record_departure,
+    Declarations, Forecast, GroupLayout, Record, RestartVote, RollbackRoute, fold_records,
+    record_departure,
 };
 use raftlog_store_core::formats::fastlog::{FastLogSink, FastLogStore};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
@@ -53,8 +54,10 @@ impl<'s> Source<'s> {
         source.refuse_hidden_vote()?;
         let states =
             source.groups.iter().map(|(id, group)| (id.clone(), group.source_state().clone()));
-        let states = Vec::from_iter(states);
-        source.forecast = Forecast::of(settings.fs.as_ref(), source.store.as_ref(), &states)?;
+        let declarations =
+            Declarations { is_split: settings.other_tables.is_some(), ..Declarations::default() };
+        let fs = settings.fs.as_ref();
+        source.forecast = Forecast::of(fs, source.store.as_ref(), states.collect(), declarations)?;
         if let Some(obstacle) = &source.forecast.stranded_members {
             return Err(cannot_import(path, obstacle));
         }
@@ -209,20 +212,20 @@ impl<'s> Source<'s> {
     }
 
     /// Says what a later rollback will need, unless the application's layout supplies it.
-    pub(super) fn warn_of_rollback_gaps(&self) {
-        for gap in self.forecast.gaps() {
+    pub(super) fn warn_of_obstacles(&self) {
+        for obstacle in &self.forecast.obstacles {
             let is_supplied =
-                gap.route == RollbackRoute::Layout && self.settings.redb_layout.is_some();
-            if is_supplied || gap.route == RollbackRoute::Migrate {
+                obstacle.route == RollbackRoute::Layout && self.settings.redb_layout.is_some();
+            if is_supplied || !obstacle.needs_answer() {
                 continue;
             }
-            let line = gap.record().map_or(String::new(), |record| {
+            let line = obstacle.record.map_or(String::new(), |record| {
                 format!(
                     ", or `.redb_key_of(Record::{record:?}, \"KEY\")` or \
                     `.redb_optional_key_of(…)` to the application"
                 )
             });
-            warn(self.path, &format!("{gap}{line}"));
+            warn(self.path, &format!("{obstacle}{line}"));
         }
     }
 

@@ -115,7 +115,7 @@ fn write_copies(
         files.discard(&with_suffix(path, IMPORTING))?;
     }
     if plan.copies_log {
-        source.warn_of_rollback_gaps();
+        source.warn_of_obstacles();
         source.copy_log(files.target(&settings.path, old)?, plan.is_split)?;
     }
     if let Some(path) = plan.other_tables_to {

@@ -2,7 +2,8 @@
 //!
 //! The node is locked, the copy is compared with the log, and the replaced files are kept in the node's
 //! folder `.raftlog`. After a crash, the same call finishes the change. If the FastLog already lies beside
-//! the redb file, it is kept, and only that file is retired.
+//! the redb file, it is kept, and only that file is retired. If the node is already converted, the FastLog
+//! records the layout and the keys of the request for its rollback.
 //!
 //! ```
 //! use std::sync::Arc;
@@ -26,6 +27,7 @@
 //! ```
 
 mod amended_copy;
+mod answering;
 mod plan;
 mod retirement;
 mod two_logs;
@@ -39,11 +41,13 @@ use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
 use crate::model::Severity;
+use crate::model::bytes::crc32;
 use crate::model::change::Losses;
 use crate::rehearsal::SOURCE_BYTES_MAX;
 use crate::source::fastlog_behind;
 use crate::store::journal::Status;
 use crate::store::open::app_files::is_same_place;
+use crate::store::redb::described::LogLayout;
 use crate::store::target::Target;
 use crate::store::{Format, Input, OpenOptions, OpenStore, StoreError, with_strict_reads};
 use crate::vfs::{Clock, Fs};
@@ -200,7 +204,13 @@ impl Conversion {
 
         let source = self.request.open_source(fs, clock, path)?;
         if self.is_done(fs.as_ref(), &source) {
-            return Ok(Converted { changed: Changed::unneeded(), outcome: None });
+            let changed = match self.new_answers(&source) {
+                Some(answers) => {
+                    self.record_answers(&gate, &mut lease, &origin, &source, &answers, observer)?
+                }
+                None => Changed::unneeded(),
+            };
+            return Ok(Converted { changed, outcome: None });
         }
         let conversion = self.with_recorded_state(fs.as_ref(), &source);
         let (outcome, change) = conversion.write(&gate, &mut lease, &source, observer)?;
@@ -252,20 +262,19 @@ impl Conversion {
     fn origin(&self) -> Origin {
         let Request { to, durability, time_form, to_redb_schema, redb_format, .. } = &self.request;
         let settings = (durability, time_form, to_redb_schema, redb_format);
+        let layout = LogLayout::given_in(&self.request.redb).map(|layout| layout.printed().text);
+        let mut answers = Vec::from_iter(self.request.redb_keys.iter().map(ToString::to_string));
+        answers.extend(layout.map(|text| format!("{:08x}", crc32(text.as_bytes()))));
         let paths = [&self.target, &self.other_tables_to, &self.other_tables_from];
-        Origin::new("migrate", format!("{to} {paths:?} {settings:?}"))
+        Origin::new("migrate", format!("{to} {paths:?} {settings:?}{}", answers.join(" ")))
     }
 
-    /// Adds the state machine to a rollback. A path that is only inferred is left to the caller.
-    fn with_recorded_state(&self, fs: &dyn Fs, source: &OpenStore) -> Conversion {
-        let mut conversion = self.clone();
-        if self.request.to == Format::Redb && self.other_tables_from.is_none() {
-            let state = Input::from(source).app_files(fs).and_then(|files| files.state);
-            let state = state.filter(|state| state.is_split && state.is_certain);
-            conversion.other_tables_from =
-                state.and_then(|state| state.existing(fs).map(Path::to_owned));
-        }
-        conversion
+    /// Adds the state machine to a rollback, if the FastLog records where this node has it.
+    #[doc(hidden)]
+    pub fn with_recorded_state(&self, fs: &dyn Fs, source: &OpenStore) -> Conversion {
+        let recorded = || migrate::recorded_state(fs, &self.request, source.into());
+        let other_tables_from = self.other_tables_from.clone().or_else(recorded);
+        Conversion { other_tables_from, ..self.clone() }
     }
 
     fn copy(

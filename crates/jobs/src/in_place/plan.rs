@@ -43,7 +43,7 @@ pub struct Planned {
     pub other_tables: Option<PathBuf>,
     /// A merged state machine that stays in place, because it may be another node's.
     pub left_in_place: Option<PathBuf>,
-    /// Whether the adapter for raft-rs will not start on the new log.
+    /// Whether the adapter will not start on the new log.
     pub is_refused_by_adapter: bool,
     is_dry_run: bool,
     /// Whether a placeholder gets the path of the source.
@@ -61,7 +61,7 @@ impl Planned {
     fn conditions(&self, own: &Recognised, to: Format) -> Vec<String> {
         if self.is_refused_by_adapter {
             return vec![format!(
-                "the adapter for raft-rs will not start on this FastLog: revert the conversion, and \
+                "the adapter will not start on this FastLog: revert the conversion, and \
                  {IMPORT_INSTEAD}"
             )];
         }
@@ -174,7 +174,7 @@ impl Conversion {
             other_tables: self.other_tables_to.clone(),
             left_in_place: None,
             is_refused_by_adapter: leaves_redb
-                && migrate::is_refused_by_adapter(fs, source.store.as_ref()),
+                && migrate::is_refused_by_adapter(source.store.as_ref()),
             is_dry_run: gate.dry_run,
             leaves_placeholder: leaves_redb && !takes_old_path && fs.list(&own.store).is_err(),
             takes_old_path,

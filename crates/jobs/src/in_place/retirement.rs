@@ -200,7 +200,7 @@ impl<'r> Retirement<'r> {
 /// The layout that the application has given to its FastLog.
 fn stored_layout(fastlog: &dyn Store) -> Option<LogLayout> {
     let (_, first) = states_of(fastlog).into_iter().next()?;
-    layout_file::parse(layout_file::text_in(&first)?).ok()
+    layout_file::parse(&layout_file::text_in(&first)?).ok()
 }
 
 /// The new file that gets everything in the `old` file but the log. `None` if no such file is needed.

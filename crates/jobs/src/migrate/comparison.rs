@@ -91,12 +91,12 @@ fn compare_log(
     Ok(compared)
 }
 
-/// The options for opening the target. The result of a rollback is read from the tables that the
-/// FastLog records, because the application reads those, whatever a search of the file would find.
+/// The options for opening the target. A log from redb is read from the tables that its source
+/// records, because the application reads those, whatever a search of the file would find.
 fn with_recorded_tables(source: &dyn Store, groups: &[Group], options: &Options) -> Options {
     let mut options = options.clone();
     let is_one_file = options.to == Format::Redb && options.sink.redb_files.is_none();
-    if source.format() != Format::FastLog || !is_one_file {
+    if !matches!(source.format(), Format::FastLog | Format::Redb) || !is_one_file {
         return options;
     }
     let mut tables = groups.iter().map(|group| recorded_tables(&group.written_state()));

@@ -95,7 +95,7 @@ use crate::migrate::publish::publish;
 use crate::migrate::source_files::SourceFiles;
 use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
-use crate::store::embedded::{Forecast, Instructions};
+use crate::store::embedded::{Forecast, Instructions, Rollback};
 use crate::store::redb::described::LogLayout;
 use crate::store::target::Target;
 use crate::store::{Format, Input, Owner, SinkOptions, Snapshots, Store, StoreError};
@@ -118,7 +118,8 @@ pub use plan::{Compared, Copied, GroupPlan, Loss, Migration, Plan};
 pub use request::Listed;
 pub use request::Request;
 #[doc(hidden)]
-pub use rollback::{groups_with_unproven_snapshot, rollback_gaps};
+pub use rollback::{groups_with_unproven_snapshot, rollback_obstacles};
+pub(crate) use rollback::{notes_about_unknown_rows, recorded_state, refuse_wrong_answers};
 
 pub(crate) use rollback::is_refused_by_adapter;
 #[doc(hidden)]
@@ -175,7 +176,11 @@ impl Options {
 
     /// What the options say about a rollback.
     fn instructions(&self) -> Instructions {
-        Instructions { layout: LogLayout::given_in(&self.sink.redb), ..Instructions::default() }
+        Instructions {
+            layout: LogLayout::given_in(&self.sink.redb),
+            accepted: rollback::accepted_omissions(&self.allow_loss),
+            ..Instructions::default()
+        }
     }
 }
 
@@ -376,6 +381,8 @@ struct Task<'t> {
     clock: &'t dyn Clock,
     /// How a rollback writes the redb tables. Other migrations ignore this field.
     rollback: &'t Instructions,
+    /// For a rollback: the view that `source` has become.
+    as_redb: Option<&'t Rollback<'t>>,
     /// Where the new files will be installed, if not where they are written.
     destined: Option<&'t Destined>,
     /// A loss that only the other files of the node show.
@@ -400,6 +407,7 @@ impl<'t> Task<'t> {
             maker,
             clock,
             rollback,
+            as_redb: None,
             destined: None,
             loss_in_node: None,
             forecast: None,
@@ -422,7 +430,7 @@ impl<'t> Task<'t> {
         let source = source.through(decoded.as_ref());
         unread::refuse_doubts(source, self.options)?;
 
-        let task = Task { source, ..self };
+        let task = Task { source, as_redb: as_redb.as_ref(), ..self };
         if task.keeps_other_tables() {
             return other_tables::keep(task, target, observer);
         }

@@ -148,12 +148,13 @@ fn join(
     let source = source.through(as_redb.as_ref());
     let mut options = task.options.clone();
     let join = watched(Phase::Verifying, observer, |progress| {
-        Join::of(&fs, file, (source.store, &options.sink), progress)
+        Join::of(&fs, file, (source.store, &options.sink), as_redb.as_ref(), progress)
     })?;
     target.refuse_overlap(path)?;
     join.adapt(&mut options.sink);
-    let log = join.log(source.store)?;
-    let task = Task { source: Source { store: &log, ..source }, options: &options, ..task };
+    let log = join.log(source.store, as_redb.as_ref())?;
+    let source = Source { store: &log, ..source };
+    let task = Task { source, options: &options, as_redb: as_redb.as_ref(), ..task };
     convert(task, target, Some(&Sharing::Join { join, path: path.to_owned() }), observer)
 }
 
@@ -207,12 +208,6 @@ impl Sharing {
                 (format!("other tables to {path}: {contents}"), bytes)
             }
             Sharing::Join { join, path } => {
-                // The first note of a redb target says which releases open its file format.
-                if let Some(note) = plan.notes.first_mut()
-                    && join.is_of_redb_2_in_format_3()
-                {
-                    "file format 3 as redb 2.6 writes it".clone_into(note);
-                }
                 let contents = describe(&join.tables(), join.key_count());
                 (
                     format!("other tables from {}: {contents}", path.display()),

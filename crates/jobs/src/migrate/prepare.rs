@@ -10,7 +10,7 @@ use crate::migrate::group::Group;
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{
-    ACCEPTABLE, Error, Loss, LossName, Migration, Options, Outcome, Plan, Source, Task,
+    ACCEPTABLE, Error, Loss, LossName, Migration, Options, Outcome, Plan, Source, Task, rollback,
     state_machine, unmigrated_snapshots_note, unread,
 };
 use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Severity};
@@ -142,7 +142,11 @@ fn losses_of_group(
     state: &LogState,
 ) -> Vec<ExplainedLoss> {
     let of_state_machine = state_machine::loss(task.source.store, sharing, id, state, task.options);
-    of_state_machine.into_iter().chain(unread::lost_in_rollback(state)).collect()
+    let omissions = task.as_redb.map(|rollback| rollback.omissions(id)).unwrap_or_default();
+    of_state_machine
+        .into_iter()
+        .chain(omissions.into_iter().filter_map(rollback::loss_of))
+        .collect()
 }
 
 /// The groups that are copied: the chosen group, or else all groups.

@@ -17,7 +17,7 @@ use crate::migrate::{
 use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
 use crate::node::advise;
-use crate::store::embedded::{Forecast, NamedKey, RollbackGap};
+use crate::store::embedded::{NamedKey, Obstacle};
 use crate::store::redb::described::LogLayout;
 use crate::store::servers::{UNKNOWN_PROGRAM, may_be_application};
 use crate::store::target::Target;
@@ -52,7 +52,7 @@ pub struct Request {
     pub to_redb_schema: Option<String>,
     /// The file format of a redb target.
     pub redb_format: Option<RedbFormat>,
-    /// The program's keys, for a FastLog that goes to redb.
+    /// The program's keys, for a FastLog that goes to redb. A conversion to FastLog records them.
     #[doc(hidden)]
     pub redb_keys: Vec<NamedKey>,
     /// How the notes of the plan quote findings.
@@ -74,7 +74,7 @@ pub struct Listed {
     /// What a rollback has written without an example.
     pub unconfirmed: Vec<Unconfirmed>,
     /// What the rollback of a conversion from redb will need. `None` for any other conversion.
-    pub rollback_gaps: Option<Vec<RollbackGap>>,
+    pub rollback_obstacles: Option<Vec<Obstacle>>,
     /// The warning for a converted log that has entries, but no term and no vote.
     pub vote_warning: Option<&'static str>,
     /// How many other logs of the source, or tables that look like them, the target lacks. A note says which.
@@ -87,7 +87,7 @@ impl From<Outcome> for Listed {
         Listed {
             outcome,
             unconfirmed: Vec::new(),
-            rollback_gaps: None,
+            rollback_obstacles: None,
             vote_warning: None,
             left_out_logs: 0,
         }
@@ -152,7 +152,8 @@ impl Request {
             Format::Redb | Format::FastLog => self.redb.clone(),
             _ => LogLayout::preferring_named(self.redb.clone()),
         };
-        let options = OpenOptions { redb, ..OpenOptions::default() };
+        let options =
+            OpenOptions { redb, whole_rows: self.to == Format::FastLog, ..OpenOptions::default() };
         let opened = OpenStore::open(fs, clock, source, &options, &mut unwatched)
             .map_err(StoreError::from)?;
         opened.description.refuse_set_aside()?;
@@ -172,13 +173,13 @@ impl Request {
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
-        let Listed { mut outcome, unconfirmed, rollback_gaps, vote_warning, .. } =
+        let Listed { mut outcome, unconfirmed, rollback_obstacles, vote_warning, .. } =
             self.run_listing(opened, target, other_tables, targets, observer)?;
         let notes = &mut outcome.migration.plan.notes;
         if let Some(warning) = vote_warning {
             notes.push(warning.to_owned());
         }
-        notes.extend(rollback_gaps.iter().flatten().map(ToString::to_string));
+        notes.extend(rollback_obstacles.iter().flatten().map(ToString::to_string));
         notes.extend(unconfirmed.iter().map(|place| format!("unconfirmed: {place}")));
         Ok(outcome)
     }
@@ -208,6 +209,9 @@ impl Request {
         }
         let fs = targets.fs.as_ref();
         let node = NodeRollback::of(fs, self, opened, &target)?;
+        let recorded = rollback::recorded_state(fs, self, opened);
+        let other_tables = other_tables
+            .or(recorded.as_deref().map(|file| OtherTables::From(file, Duration::ZERO)));
         let mut loss = node.as_ref().and_then(|node| node.loss(other_tables.as_ref()));
 
         // A rollback first tries to take the other tables from the store that the application has
@@ -246,6 +250,7 @@ impl Request {
             maker: targets,
             clock: targets.clock,
             rollback: &rollback,
+            as_redb: None,
             destined: self.destined.as_ref(),
             loss_in_node,
             forecast: forecast.as_ref(),
@@ -259,12 +264,12 @@ impl Request {
         let left_out = self.left_out(targets.fs.as_ref(), opened);
         let left_out_logs = left_out.as_ref().map_or(0, |left_out| left_out.count);
         outcome.migration.plan.notes.extend(self.notes(opened, left_out));
-        let rollback_gaps = forecast.as_ref().map(Forecast::gaps);
+        let rollback_obstacles = forecast.map(|forecast| forecast.obstacles);
         // A copy leaves the node as it is, so the node can still start.
         if self.destined.is_some() {
             outcome
                 .findings
-                .extend(rollback_gaps.as_deref().and_then(rollback::warning_about_start));
+                .extend(rollback_obstacles.as_deref().and_then(rollback::warning_about_start));
         }
         outcome.findings.extend(rollback::warning_about_snapshots(
             Source::of(opened),
@@ -273,7 +278,7 @@ impl Request {
         )?);
         let vote_warning =
             if lacks_term && reports_missing_term(&outcome) { Some(NO_VOTE) } else { None };
-        Ok(Listed { outcome, unconfirmed, rollback_gaps, vote_warning, left_out_logs })
+        Ok(Listed { outcome, unconfirmed, rollback_obstacles, vote_warning, left_out_logs })
     }
 
     /// Whether the migration is refused because the target needs decoded entries, and the source has

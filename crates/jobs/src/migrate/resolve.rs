@@ -8,7 +8,7 @@ use crate::migrate::{
 };
 use crate::model::{GroupId, TimeForm};
 use crate::store::embedded::{Forecast, Instructions, Rollback};
-use crate::store::redb::described::SCHEMA_NAME;
+use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
 use crate::store::redb::origin;
 use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
 use crate::store::{Format, Input, Owner, RedbSchema, SinkOptions, Store, StoreError};
@@ -40,6 +40,8 @@ pub(super) fn resolve<'p>(
 ) -> Result<Resolved<'p>, Error> {
     let fs = targets.fs.as_ref();
     let source = Source::of(opened);
+    LogLayout::refuse_guesses_in(&request.redb)?;
+    let is_split = matches!(other_tables, Some(OtherTables::To(_)));
     let second_file = match other_tables {
         Some(file) => Some(file.open(fs, targets.clock, observer)?),
         None => None,
@@ -48,7 +50,7 @@ pub(super) fn resolve<'p>(
     rollback.file = second_file.as_ref().and_then(SecondFile::state_file);
     let options = resolve_options(request, opened, &rollback)?;
     let server = server_of(opened);
-    let forecast = rollback::forecast(fs, request, source)?;
+    let forecast = rollback::forecast(fs, request, source, is_split)?;
     let node = opened.app_files(fs);
     let unconfirmed = unconfirmed(fs, source, &options, &rollback, node.as_ref())?;
     let changes_format = request.to != source.store.format();
@@ -64,9 +66,7 @@ pub(super) fn resolve_options(
 ) -> Result<Options, StoreError> {
     let time_form = time_form(request, opened);
     let sink = sink_options(request, opened.store, rollback)?;
-    let mut options = Options { time_form, ..request.as_given(sink) };
-    options.allow_loss.extend(rollback::harmless_losses(request, Source::of(opened), rollback)?);
-    Ok(options)
+    Ok(Options { time_form, ..request.as_given(sink) })
 }
 
 /// The program that owns the source, by its directory or else by its commands.

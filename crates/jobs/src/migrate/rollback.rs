@@ -15,20 +15,26 @@ mod node;
 
 use std::path::Path;
 
+use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::resolve::resolve_options;
 use crate::migrate::{LossName, Options, Request, Source, layout_file};
-use crate::model::{Code, Finding, GroupId, Severity};
+use crate::model::{Code, Finding, GroupId, IndexRange, Severity};
 use crate::node::describe_groups;
-use crate::store::embedded::{Forecast, Instructions, Rollback, USE_IMPORT_FROM, stores_no_marks};
+use crate::store::codec::ValueCodec;
+use crate::store::embedded::{
+    Declarations, Forecast, Instructions, Obstacle, Omission, Rollback, USE_IMPORT_FROM,
+};
 use crate::store::open::app_files::{newer_votes_in, take_newer_vote};
 use crate::store::redb::described::LogLayout;
 use crate::store::redb::other_tables::LogView;
-use crate::store::{Format, Input, StoreError};
+use crate::store::{Format, Input, LogSource, StoreError};
 use crate::vfs::Fs;
 
-pub(crate) use forecast::is_refused_by_adapter;
 pub(super) use forecast::warning_about_start;
-pub use forecast::{groups_with_unproven_snapshot, rollback_gaps};
+pub use forecast::{groups_with_unproven_snapshot, rollback_obstacles};
+pub(crate) use forecast::{is_refused_by_adapter, notes_about_unknown_rows};
 pub(super) use node::NodeRollback;
+pub(crate) use node::recorded_state;
 
 fn is_rollback(source: Source<'_>, to: Format) -> bool {
     source.store.format() == Format::FastLog && to == Format::Redb
@@ -87,16 +93,14 @@ pub(super) fn instructions(
         refuse_unusable_layout(source, schema.as_deref())?;
     }
     let names_tables = layout.is_some() || schema.is_some();
-    if let Some(group) = first_group(request, source)?
-        && is_rollback(source, request.to)
-        && !names_tables
-    {
-        layout = recorded_layout(source, &group)?;
+    if is_rollback(source, request.to) && !names_tables {
+        layout = recorded_layout(source, request.group.as_ref())?;
     }
     Ok(Instructions {
         layout,
         keys: request.redb_keys.clone(),
         accepts_documented_keys: schema.is_some(),
+        accepted: accepted_omissions(&request.allow_loss),
         ..Instructions::default()
     })
 }
@@ -109,10 +113,15 @@ pub(super) fn instructions_in_node(
 ) -> Result<Instructions, StoreError> {
     let source = Source::of(opened);
     let mut instructions = instructions(request, source)?;
-    let names_tables = instructions.layout.is_some() || instructions.accepts_documented_keys;
-    if is_rollback(source, request.to) && !names_tables {
+    if !is_rollback(source, request.to) {
+        return Ok(instructions);
+    }
+    if instructions.layout.is_none() && !instructions.accepts_documented_keys {
         instructions.layout = imported::layout(fs, request, opened);
     }
+    let imported_records = imported::records(fs, opened);
+    instructions.lacks_imported_file = imported_records.is_none();
+    instructions.imported_records = imported_records.unwrap_or_default();
     Ok(instructions)
 }
 
@@ -130,58 +139,111 @@ fn refuse_unusable_layout(source: Source<'_>, schema: Option<&str>) -> Result<()
     Ok(())
 }
 
-/// The layout that the application has stored in the state of `group`.
-fn recorded_layout(source: Source<'_>, group: &GroupId) -> Result<Option<LogLayout>, StoreError> {
+/// The layout file that the `chosen` group has, or else any group. It applies to all, because they share one file.
+fn recorded_layout(
+    source: Source<'_>,
+    chosen: Option<&GroupId>,
+) -> Result<Option<LogLayout>, StoreError> {
+    let mut groups = source.store.groups()?;
+    groups.retain(|group| chosen.is_none_or(|chosen| chosen == group));
     // The plan reports an unreadable state.
-    let Ok(state) = source.store.state(group) else { return Ok(None) };
-    let Some(text) = layout_file::text_in(&state) else { return Ok(None) };
-    let layout = layout_file::parse(text).map_err(|why| {
+    let text =
+        groups.iter().find_map(|group| layout_file::text_in(&source.store.state(group).ok()?));
+    let Some(text) = text else { return Ok(None) };
+    let layout = layout_file::parse(&text).map_err(|why| {
         let what = format!("the layout that the application has recorded is invalid: {why}");
         refusal(source, what, "specify a correct layout with --redb-layout")
     })?;
     Ok(Some(layout))
 }
 
+/// What `request` says about a log that leaves redb without a split.
+fn declarations(request: &Request) -> Declarations {
+    let has_layout = LogLayout::given_in(&request.redb).is_some();
+    Declarations { keys: request.redb_keys.clone(), has_layout, is_split: false }
+}
+
 /// What a later rollback will need. `None` unless a log goes from redb to FastLog. Refuses a log that
-/// would leave redb without its members.
+/// would leave redb without its members, or with only a part of each row.
 pub(super) fn forecast(
     fs: &dyn Fs,
     request: &Request,
     source: Source<'_>,
+    is_split: bool,
 ) -> Result<Option<Forecast>, StoreError> {
-    let leaves_redb = source.store.format() == Format::Redb && request.to == Format::FastLog;
-    if !leaves_redb {
+    if request.to != Format::FastLog {
         return Ok(None);
     }
-    let forecast = match forecast::before_conversion(fs, source.store, request.group.as_ref()) {
-        Ok(forecast) => forecast,
-        Err(error @ StoreError::Io(_)) => return Err(error),
-        // The plan reports damage.
-        Err(_) => return Ok(None),
-    };
+    if source.store.format() != Format::Redb {
+        if request.redb_keys.is_empty() {
+            return Ok(None);
+        }
+        let what =
+            "this is no conversion from redb, so it records no key for a rollback".to_owned();
+        let next_step = "omit --redb-key. To add a key to a converted node, use only --in-place";
+        return Err(refusal(source, what, next_step));
+    }
+    let is_json = source.store.profile().schema == ValueCodec::JsonObject.as_str();
+    if is_json && !request.redb.names_encoding() {
+        let what = "the rows are JSON of the application's own type, and without a layout raftlog would \
+            keep only one member of each as the payload";
+        let next_step =
+            "check the layout that `inspect --layout` prints, and pass it to --redb-layout";
+        return Err(refusal(source, what.to_owned(), next_step));
+    }
+    let declarations = Declarations { is_split, ..declarations(request) };
+    let forecast =
+        match forecast::before_conversion(fs, source.store, request.group.as_ref(), declarations) {
+            Ok(forecast) => forecast,
+            Err(error @ (StoreError::Io(_) | StoreError::Refused { .. })) => return Err(error),
+            // The plan reports damage.
+            Err(_) => return Ok(None),
+        };
     if let Some(what) = &forecast.stranded_members {
         return Err(refusal(source, what.clone(), USE_IMPORT_FROM));
     }
     Ok(Some(forecast))
 }
 
-/// The losses that need no consent, because the rollback returns to a store that never had these values.
-pub(super) fn harmless_losses(
+/// Refuses the keys and the layout of a `request` for a rollback, if they contradict the FastLog.
+pub(crate) fn refuse_wrong_answers(
+    fs: &dyn Fs,
     request: &Request,
-    source: Source<'_>,
-    instructions: &Instructions,
-) -> Result<Vec<LossName>, StoreError> {
-    let has_other_tables = instructions.layout.is_some() || instructions.accepts_documented_keys;
-    if !is_rollback(source, request.to) || has_other_tables {
-        return Ok(Vec::new());
-    }
-    for group in source.store.groups()? {
-        let is_copied = request.group.as_ref().is_none_or(|chosen| *chosen == group);
-        if is_copied && !source.store.state(&group).is_ok_and(|state| stores_no_marks(&state)) {
-            return Ok(Vec::new());
+    opened: Input<'_>,
+) -> Result<(), StoreError> {
+    LogLayout::refuse_guesses_in(&request.redb)?;
+    let instructions =
+        Instructions { is_outline: true, ..instructions_in_node(fs, request, opened)? };
+    let options = resolve_options(request, opened, &instructions)?;
+    let Some(as_redb) = view(Source::of(opened), &options, &instructions) else { return Ok(()) };
+    for group in as_redb.groups()? {
+        if let Some(bounds) = as_redb.state(&group)?.bounds {
+            as_redb.entries(&group, IndexRange::single(bounds.last()))?.next().transpose()?;
         }
     }
-    Ok(vec![LossName::SnapshotMarker, LossName::CommitIndex])
+    Ok(())
+}
+
+/// The questions that these accepted losses leave unanswered.
+pub(super) fn accepted_omissions(losses: &[LossName]) -> Vec<Omission> {
+    let omissions = [Omission::PurgeMark, Omission::CommitIndex].into_iter();
+    omissions.filter(|omission| losses.contains(&loss_name(*omission))).collect()
+}
+
+fn loss_name(omission: Omission) -> LossName {
+    match omission {
+        Omission::Keys(_) => LossName::StableKeys,
+        Omission::PurgeMark => LossName::SnapshotMarker,
+        Omission::CommitIndex => LossName::CommitIndex,
+        Omission::Snapshot => LossName::StaleStateMachine,
+    }
+}
+
+/// What a rollback loses if it goes on in spite of `obstacle`.
+pub(super) fn loss_of(obstacle: Obstacle) -> Option<ExplainedLoss> {
+    let omission = obstacle.omission?;
+    let count = if let Omission::Keys(count) = omission { count } else { 1 };
+    Some(ExplainedLoss { kind: loss_name(omission), count, reason: obstacle.cause })
 }
 
 /// The warning for a rollback that leaves out snapshots which the state machine may still need.
@@ -203,12 +265,6 @@ pub(super) fn warning_about_snapshots(
         describe_groups(&groups)
     );
     Ok(Some(Finding::note(Code::STATE_MISMATCH, found).as_severity(Severity::Warning)))
-}
-
-/// The first group that is copied. Its layout applies to all groups, because they share one file.
-fn first_group(request: &Request, source: Source<'_>) -> Result<Option<GroupId>, StoreError> {
-    let groups = source.store.groups()?;
-    Ok(request.group.clone().or(groups.into_iter().next()))
 }
 
 fn refusal(source: Source<'_>, what: String, next_step: &str) -> StoreError {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -53,10 +54,10 @@ pub(super) fn unconfirmed(
         return Ok(Vec::new());
     };
     let mut written = BTreeSet::new();
-    let mut seen = BTreeSet::new();
     // The imported store is opened only for a group whose FastLog records no examples.
     let mut imported = None;
     let with_role = |place: &RedbPlace| (Unconfirmed::at(place), place.role.clone());
+    let mut seen = BTreeSet::from_iter(instructions.imported_records.iter().map(with_role));
     for group in options.group.clone().map_or(as_redb.groups()?, |only| vec![only]) {
         // The plan reports a state that cannot be read or written.
         let (Ok(own), Ok(new)) = (source.store.state(&group), as_redb.state(&group)) else {
@@ -130,6 +131,11 @@ pub(super) fn other_encoding(
 /// The redb file that the application's own code has imported, if raftlog can read it.
 pub(super) fn imported_store(fs: &dyn Fs, node: &AppFiles) -> Option<RedbStore> {
     let path = node.state.as_ref().and_then(|state| state.path.clone()).or(node.base.clone())?;
+    redb_log_at(fs, path)
+}
+
+/// The log in the store at `path`, if raftlog can read it.
+pub(super) fn redb_log_at(fs: &dyn Fs, path: PathBuf) -> Option<RedbStore> {
     // A store may be a directory with its redb file in it.
     let mut files = fs.list(&path).unwrap_or_else(|_| vec![path]);
     files.retain(|file| fs.metadata(file).is_ok_and(|found| found.kind == FileKind::File));

@@ -6,8 +6,7 @@ use crate::migrate::decoded::refuse_rows;
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossName, Options, Source};
-use crate::model::{Code, LogState, Severity};
-use crate::store::redb::described::{Obstacle, obstacles};
+use crate::model::{Code, Severity};
 use crate::store::{Format, Level, Store, StoreError};
 
 fn refusal(source: Source<'_>, what: String) -> Error {
@@ -74,35 +73,4 @@ pub(super) fn lost_vote(
         unread.places_words()
     );
     Some(ExplainedLoss { kind: LossName::Term, count: unread.places_of_vote.len() as u64, reason })
-}
-
-/// What the tables of a layout cannot hold of a group that is rolled back.
-pub(super) fn lost_in_rollback(state: &LogState) -> impl Iterator<Item = ExplainedLoss> {
-    obstacles(state).into_iter().map(loss_of)
-}
-
-pub(super) fn loss_of(obstacle: Obstacle) -> ExplainedLoss {
-    match obstacle {
-        Obstacle::HomelessKeys(count, first) => {
-            let reason = format!(
-                "the application has set stable keys whose names do not have the form TABLE/KEY with \
-                 a table of its layout, such as \"{first}\""
-            );
-            ExplainedLoss { kind: LossName::StableKeys, count, reason }
-        }
-        Obstacle::OldCommit(why) => ExplainedLoss::once(
-            LossName::CommitIndex,
-            format!(
-                "the application would not find the current commit \
-                index: {why}"
-            ),
-        ),
-        Obstacle::NoPurgeMark(_) => {
-            let reason = "entries were purged, but no record of the layout has `purged` or \
-                `snapshot`. Without a record of the purge, the program may refuse to start, or \
-                treat its log as damaged";
-            ExplainedLoss::once(LossName::SnapshotMarker, reason.to_owned())
-        }
-        Obstacle::OldSnapshot(reason) => ExplainedLoss::once(LossName::StaleStateMachine, reason),
-    }
 }

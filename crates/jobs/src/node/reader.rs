@@ -455,7 +455,7 @@ impl<'s> Reader<'s> {
             && !self.is_for_copy
             && reads_from_first_entry(state, has_other_rows())
         {
-            return PurgeMark::Needed;
+            return PurgeMark::NeededOrDerived;
         }
         PurgeMark::Elsewhere
     }

@@ -16,6 +16,7 @@ use crate::repair::{
     Account, Bases, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
     run_and_examine,
 };
+use crate::store::redb::described::LogLayout;
 use crate::store::salvage::Salvage;
 use crate::store::servers::libraries::leader_resends_entries;
 use crate::store::servers::questions::Need;
@@ -139,6 +140,7 @@ impl<'d> Request<'d> {
         observer: &mut dyn Observer,
     ) -> Result<Repaired, Error> {
         let Request { salvage, snapshots, redb, .. } = *self;
+        LogLayout::refuse_guesses_in(redb)?;
         let job =
             Job { salvage, snapshots, target: target.clone(), dry_run: true, redb, fs, clock };
         if let Some(bases) = self.bases.filter(|it| !it.is_empty()) {

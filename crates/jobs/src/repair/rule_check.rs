@@ -47,10 +47,15 @@ impl<'s> RuleCheck<'s> {
         let profile = profile(job.salvage.format(), options);
         let (usual_min, entry_bytes_max) = profile
             .map_or((0, u64::MAX), |profile| (profile.index_usual_min, profile.entry_bytes_max));
+        let purge_mark = match profile.map(|profile| purge_mark(state, profile)) {
+            // In a damaged file, a late beginning without a mark is more likely a loss.
+            Some(PurgeMark::NeededOrDerived) => PurgeMark::Needed,
+            mark => mark.unwrap_or(PurgeMark::Nothing),
+        };
         let surroundings = Surroundings {
             snapshots_in_view: snapshots.in_view && *group == GroupId::Unnamed,
             terms_may_fall: terms_may_fall(state),
-            purge_mark: profile.map_or(PurgeMark::Nothing, |profile| purge_mark(state, profile)),
+            purge_mark,
             is_gapless: job.salvage.format().is_gapless(),
             ..Surroundings::of(state, LogIndex(usual_min), entry_bytes_max)
         };

@@ -23,6 +23,9 @@ pub struct OpenOptions {
     /// The operator's options that locate the log in a redb file. raftlog detects whatever is not
     /// given.
     pub redb: RedbSchema,
+    /// Whether a row of an application's own type must be read whole, because it goes to FastLog.
+    #[doc(hidden)]
+    pub whole_rows: bool,
 }
 
 /// Format-specific options for writing a target.

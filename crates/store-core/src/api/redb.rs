@@ -50,6 +50,11 @@ impl RedbSchema {
         self.schema.is_some() || self.layout.is_some()
     }
 
+    /// Whether the user has chosen how the rows are decoded.
+    pub fn names_encoding(&self) -> bool {
+        self.has_schema() || self.codec.is_some()
+    }
+
     /// The same options without a schema and a layout.
     pub fn without_schema(&self) -> RedbSchema {
         RedbSchema { schema: None, layout: None, ..self.clone() }
@@ -171,6 +176,9 @@ pub enum RedbFormat {
     /// For programs on redb 3 and newer.
     #[default]
     V3,
+    /// Format 3 as redb 2.6 writes it. Newer releases open it too, but redb 2 does not open their files.
+    #[doc(hidden)]
+    V3OfRedb2,
 }
 
 impl RedbFormat {
@@ -178,8 +186,13 @@ impl RedbFormat {
     pub fn number(self) -> u8 {
         match self {
             RedbFormat::V2 => 2,
-            RedbFormat::V3 => 3,
+            RedbFormat::V3 | RedbFormat::V3OfRedb2 => 3,
         }
+    }
+
+    /// Whether redb 2 writes this format, and encodes its tuples.
+    pub(crate) fn is_of_redb_2(self) -> bool {
+        self != RedbFormat::V3
     }
 
     /// The format with this number.

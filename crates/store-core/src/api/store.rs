@@ -165,11 +165,6 @@ pub trait Store: LogSource + RecordScan {
     fn follow(&self) -> Option<Box<dyn follow::Follow>> {
         None
     }
-    /// Whether this file has redb's file format 3 and was written by redb 2.x. The writer matters,
-    /// because redb 2.x cannot open a file of format 3 that a newer release wrote.
-    fn is_of_redb_2_in_format_3(&self) -> bool {
-        false
-    }
     /// From now on, also shows the entries before the snapshot that the files still hold. `None` if
     /// it has shown all of them anyway.
     #[doc(hidden)]

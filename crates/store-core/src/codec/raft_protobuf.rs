@@ -269,6 +269,13 @@ pub(crate) fn write_snapshot_metadata(flavor: Flavor, id: LogId, members: &[u8])
     out
 }
 
+/// Encodes a `Snapshot` without data.
+pub(crate) fn write_snapshot(flavor: Flavor, id: LogId, members: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    put_bytes(&mut out, 2, &write_snapshot_metadata(flavor, id, members));
+    out
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -134,7 +134,9 @@ impl SpaceEstimator {
         match (share, self.kind) {
             // redb 2 splits a full page in the middle. Keys only increase, so the lower page stays
             // half empty.
-            (Some(share), Kind::Redb { format: RedbFormat::V2, .. }) => share.saturating_mul(2),
+            (Some(share), Kind::Redb { format, .. }) if format.is_of_redb_2() => {
+                share.saturating_mul(2)
+            }
             (Some(share), _) => share,
             (None, Kind::Redb { .. }) => {
                 row_bytes.max(PAGE_BYTES).checked_next_power_of_two().unwrap_or(u64::MAX)
@@ -147,7 +149,7 @@ impl SpaceEstimator {
 /// An upper bound for an empty redb file, which has just over 1 MiB in format 3, and 3.5 MiB in format 2.
 fn empty_file_bytes(format: RedbFormat) -> u64 {
     match format {
-        RedbFormat::V2 => 4 << 20,
+        RedbFormat::V2 | RedbFormat::V3OfRedb2 => 4 << 20,
         RedbFormat::V3 => 2 << 20,
     }
 }

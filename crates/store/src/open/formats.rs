@@ -6,6 +6,7 @@ use std::path::Path;
 use crate::api::{Format, Profile, SinkOptions, StoreError};
 use crate::formats::driver::{LogRules, unwritable_error};
 use crate::formats::driver_of;
+use crate::formats::embedded::Marks;
 use crate::servers::libraries::reads_from_first_entry;
 use crate::target::{LogSink, SpaceEstimator, Target};
 use raftlog_model::rules::PurgeMark;
@@ -57,7 +58,8 @@ pub fn terms_may_fall(state: &LogState) -> bool {
 pub fn purge_mark(state: &LogState, profile: &Profile) -> PurgeMark {
     let has_other_rows = true;
     if profile.format == Format::FastLog && reads_from_first_entry(state, has_other_rows) {
-        return PurgeMark::Needed;
+        let is_derived = Marks::of(state).is_some_and(|marks| marks.derives_purge_mark());
+        return if is_derived { PurgeMark::Elsewhere } else { PurgeMark::Needed };
     }
     let for_program = log_rules(state).map_or(PurgeMark::Nothing, |rules| rules.purge_mark);
     driver_of(profile.format).purge_mark(for_program, state)

@@ -2,15 +2,17 @@
 //! taken the place of the placeholder. Only the journal of the conversion still shows that.
 
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Format, OpenOptions, place_of, unwatched};
+use crate::api::{Format, OpenOptions, Store, place_of, unwatched};
+use crate::formats::embedded::is_new_group;
 use crate::formats::fastlog::ANCHOR_FILE;
 use crate::formats::redb::described::ConfirmedLayout;
 use crate::journal::{self, GroupEnd, Status};
 use crate::open::OpenStore;
 use crate::open::app_files::{has_lost_records, is_same_place};
+use crate::target::imported::export_number;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity};
 use raftlog_vfs::{Clock, Fs, parent_of};
@@ -39,14 +41,19 @@ pub fn check_missing_fastlog(
         return None;
     }
     let store = opened.store.as_ref();
+    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
+    let fastlog = parent_of(&anchor.path);
+    let exported = newest_export(fs.as_ref(), fastlog)
+        .and_then(|path| OpenStore::open(fs, clock, &path, &alone, &mut unwatched).ok());
     let (group, state, end) = journal.ends.iter().flatten().find_map(|end| {
         let group = end.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
         let state = store.state(&group).ok()?;
-        ends_before(&state, end).then_some((group, state, end))
+        let is_explained =
+            exported.as_ref().is_some_and(|it| has_removed(it.store.as_ref(), &group));
+        (ends_before(&state, end) && !is_explained).then_some((group, state, end))
     })?;
 
     // After a rollback by hand, a snapshot or a later leader may have shortened a healthy log.
-    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
     let options = ConfirmedLayout::added_to(journal.redb_layout.as_ref(), &alone);
     let kept = replaced.outgoing.as_deref();
     let kept =
@@ -54,7 +61,22 @@ pub fn check_missing_fastlog(
     let earlier = kept.and_then(|kept| kept.store.state(&group).ok());
     let is_certain = earlier.is_some_and(|earlier| has_lost_records(&state, &earlier));
     let severity = if is_certain { Severity::Warning } else { Severity::Info };
-    Some(missing_fastlog(log, parent_of(&anchor.path), end).as_severity(severity))
+    Some(missing_fastlog(log, fastlog, end).as_severity(severity))
+}
+
+/// The name under which the last export has kept the `fastlog`.
+fn newest_export(fs: &dyn Fs, fastlog: &Path) -> Option<PathBuf> {
+    let name = fastlog.file_name()?.to_string_lossy();
+    let mut beside = fs.list(parent_of(fastlog)).ok()?;
+    beside.retain(|it| it.file_name().is_some_and(|it| it.to_string_lossy().starts_with(&*name)));
+    beside.retain(|it| export_number(it).is_some());
+    beside.into_iter().max_by_key(|it| export_number(it))
+}
+
+/// Whether the application has removed `group` from the `fastlog`. It may have created the group again.
+fn has_removed(fastlog: &dyn Store, group: &GroupId) -> bool {
+    let is_listed = fastlog.groups().map_or(true, |groups| groups.contains(group));
+    !is_listed || fastlog.state(group).is_ok_and(|state| is_new_group(group, &state))
 }
 
 fn ends_before(state: &LogState, end: &GroupEnd) -> bool {

@@ -25,7 +25,6 @@ pub const COMMANDS: Synonyms = &[
 /// Commands that raftlog does not have, an explanation, and the closest command.
 pub const ABSENT: &[(&str, &str, &str)] = &[
     ("prune forget expire", NO_RETENTION, "backup"),
-    ("rollback roll-back", WAYS_BACK, "migrate"),
     ("undo", WAYS_TO_UNDO, "revert"),
     ("import", "only the server can import jobs or keys; restore unpacks a backup", "restore"),
     ("hashkv", "raftlog prints no hash, but compare finds members whose data differs", "compare"),
@@ -33,12 +32,9 @@ pub const ABSENT: &[(&str, &str, &str)] = &[
 ];
 /// The words that other tools put before a command.
 pub const COMMAND_GROUPS: &str = "help operator raft snapshot endpoint";
-const WAYS_BACK: &str = "`raftlog migrate NODE --to redb --in-place` goes back from FastLog and keeps \
-                         every write; use `raftlog revert NODE` only if the server has not run \
-                         since the change";
 const WAYS_TO_UNDO: &str = "`raftlog revert NODE` undoes raftlog's last change, if the server has not \
                             run since; `raftlog rewind` undoes a client's write; \
-                            `raftlog migrate NODE --to redb --in-place` goes back from FastLog";
+                            `raftlog rollback NODE` goes back from FastLog";
 const NO_RETENTION: &str =
     "raftlog never deletes backups; its help shows a script that deletes old ones";
 const NO_MEMBERSHIP: &str = "while a cluster has a leader, change its members with the server's \
@@ -107,7 +103,7 @@ pub const NOTES: &[(&str, &str, &str)] = &[
          `raftlog migrate SRC DST`",
     ),
     ("simulate", "group", "the experiment uses the longest group of the log"),
-    ("backup migrate restore", "verify check checksum", "the result is always verified"),
+    ("backup migrate rollback restore", "verify check checksum", "the result is always verified"),
     ("backup", "gzip zstd compress c z", "to compress, end the name in .tar.gz or .tar.zst"),
     ("backup", "encrypt password passphrase", "raftlog does not encrypt archives; use age or gpg"),
     ("backup", "keep retain retention max-age prune", NO_RETENTION),

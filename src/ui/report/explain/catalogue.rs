@@ -117,7 +117,11 @@ pub(super) const CONCEPTS: &[Concept] = &[
         name: "rollback-refused",
         title: "If a rollback is refused",
         aliases: "refused rollback, rollback limits, redb-key",
-        parts: &[Text(REDB, "If the rollback is refused"), Section(REDB, "Limits of a rollback")],
+        parts: &[
+            Text(REDB, "If the rollback is refused"),
+            Section(REDB, "Answer the questions"),
+            Section(REDB, "Limits of a rollback"),
+        ],
         related: "rollback layout-syntax",
     },
     Concept {

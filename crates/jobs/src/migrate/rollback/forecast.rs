@@ -1,19 +1,22 @@
 //! Says which rollback will work, for the line `rollback`.
 //!
-//! The conversion records a forecast for each group. Since then, the application may have supplied a
-//! layout, created groups and written keys, so the rollback of a FastLog is also planned as it would be now.
+//! Since the conversion, the application may have supplied a layout, created groups and written keys, and the
+//! user may have answered questions. So nothing is taken from the forecast of the conversion.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::migrate::resolve::resolve_options;
-use crate::migrate::{Request, Source, rollback};
-use crate::model::{Code, Finding, GroupId, IndexRange, LogIndex, LogState, Severity, Term};
+use crate::migrate::{Request, Source, layout_file, rollback};
+use crate::model::remedy::{Loss, Procedure, Remedy};
+use crate::model::{Code, Finding, Findings, GroupId, Severity};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{
-    Forecast, GroupLayout, Instructions, Rollback, RollbackGap, RollbackRoute,
+    Declarations, Forecast, Instructions, Marks, Obstacle, Rollback, RollbackRoute,
+    obstacle_to_adapter,
 };
-use crate::store::redb::described::{Obstacle, RecordedLayout, obstacles};
-use crate::store::redb::other_tables::{LogView, StateFile, Whereabouts, whereabouts};
+use crate::store::open::app_files::states_of;
+use crate::store::redb::other_tables::StateFile;
 use crate::store::{Format, Input, LogSource, SinkOptions, Store, StoreError};
 use crate::vfs::Fs;
 
@@ -22,83 +25,103 @@ pub(super) fn before_conversion(
     fs: &dyn Fs,
     store: &dyn Store,
     chosen: Option<&GroupId>,
+    declarations: Declarations,
 ) -> Result<Forecast, StoreError> {
-    let mut groups = Vec::new();
+    let mut groups = BTreeMap::new();
     for group in store.groups()? {
         if chosen.is_none_or(|chosen| *chosen == group) {
             let state = store.state(&group)?;
-            groups.push((group, state));
+            groups.insert(group, state);
         }
     }
-    Forecast::of(fs, store, &groups)
+    Forecast::of(fs, store, groups, declarations)
 }
 
 /// The warning for a conversion on whose result the adapter will not start.
-pub(in crate::migrate) fn warning_about_start(gaps: &[RollbackGap]) -> Option<Finding> {
-    let gap = gaps.iter().find(|gap| gap.route == RollbackRoute::ImportAndExport)?;
-    Some(Finding::note(Code::UNDECODABLE, gap.to_string()).as_severity(Severity::Warning))
+pub(in crate::migrate) fn warning_about_start(obstacles: &[Obstacle]) -> Option<Finding> {
+    let obstacle = obstacles.iter().find(|it| it.route == RollbackRoute::ImportAndExport)?;
+    Some(Finding::note(Code::UNDECODABLE, obstacle.to_string()).as_severity(Severity::Warning))
 }
 
 /// Whether the conversion of the redb log `store` has the [`warning_about_start`].
-pub(crate) fn is_refused_by_adapter(fs: &dyn Fs, store: &dyn Store) -> bool {
-    // The copy reports a log that cannot be read.
-    before_conversion(fs, store, None)
-        .is_ok_and(|forecast| warning_about_start(&forecast.gaps()).is_some())
+pub(crate) fn is_refused_by_adapter(store: &dyn Store) -> bool {
+    states_of(store).iter().any(|(_, state)| obstacle_to_adapter(state).is_some())
 }
 
-/// What the rollback of a FastLog will lack, or that of a redb log after its conversion. `None` if
+/// What the rollback of a FastLog will meet, or that of a redb log after its conversion. `None` if
 /// raftlog cannot tell, or if the log is not an application's.
-pub fn rollback_gaps(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
-    match opened.store.format() {
-        Format::FastLog => gaps_of_fastlog(fs, opened),
-        Format::Redb if !opened.store.unread().needs_layout() => {
-            Some(before_conversion(fs, opened.store, None).ok()?.gaps())
+pub fn rollback_obstacles(
+    fs: &dyn Fs,
+    opened: Input<'_>,
+    request: &Request,
+) -> Option<Vec<Obstacle>> {
+    let store = opened.store;
+    match store.format() {
+        Format::FastLog => {
+            let forecast = |rollback: &Rollback<'_>, groups: &[GroupId]| {
+                rollback.forecast(groups, rollback.present_obstacles(groups)?)
+            };
+            of_fastlog(fs, opened, request, forecast)
+        }
+        // A conversion reads such rows by a layout.
+        Format::Redb if store.profile().schema == ValueCodec::JsonObject.as_str() => None,
+        Format::Redb if !store.unread().needs_layout() => {
+            let declarations = Declarations {
+                is_split: !store.other_contents().is_empty(),
+                ..rollback::declarations(request)
+            };
+            Some(before_conversion(fs, store, None, declarations).ok()?.obstacles)
         }
         _ => None,
     }
 }
 
-fn gaps_of_fastlog(fs: &dyn Fs, opened: Input<'_>) -> Option<Vec<RollbackGap>> {
+/// A note for each unknown row about which the rollback of a FastLog will ask. An earlier release has converted
+/// such a log without that question, so its operator may see nothing but `verify`.
+pub(crate) fn notes_about_unknown_rows(fs: &dyn Fs, opened: Input<'_>) -> Findings {
+    /// The groups of a store have the same rows, and `verify` must stay quick.
+    const GROUPS_MAX: usize = 4;
+    let forecast = |rollback: &Rollback<'_>, groups: &[GroupId]| {
+        rollback.forecast(groups.get(..GROUPS_MAX).unwrap_or(groups), Vec::new())
+    };
+    let obstacles =
+        of_fastlog(fs, opened, &Request::to(Format::Redb), forecast).unwrap_or_default();
+    let note = |Obstacle { cause, remedy, .. }| {
+        let found = format!("a rollback to redb needs an answer: {cause}");
+        let step = format!("Record the answer with `migrate DIR --in-place`: {remedy}");
+        Finding::note(Code::IMPOSSIBLE_STATE, found)
+            .as_severity(Severity::Info)
+            .with_remedy(Remedy::from(Procedure::sentence("answer-question", Loss::Nothing, &step)))
+    };
+    obstacles.into_iter().filter(|obstacle| obstacle.is_unknown_row).map(note).collect()
+}
+
+/// Calls `forecast` with the rollback that `request` asks for, and with its groups.
+fn of_fastlog(
+    fs: &dyn Fs,
+    opened: Input<'_>,
+    request: &Request,
+    forecast: impl FnOnce(&Rollback<'_>, &[GroupId]) -> Result<Vec<Obstacle>, StoreError>,
+) -> Option<Vec<Obstacle>> {
     let store = opened.store;
-    let request = Request::to(Format::Redb);
-    let mut instructions = match rollback::instructions_in_node(fs, &request, opened) {
+    let is_of_application = |group: &GroupId| {
+        let state = store.state(group).unwrap_or_default();
+        Marks::of(&state).is_some() || layout_file::text_in(&state).is_some()
+    };
+    if store.format() != Format::FastLog || !store.groups().ok()?.iter().any(is_of_application) {
+        return None;
+    }
+    let mut instructions = match rollback::instructions_in_node(fs, request, opened) {
         Ok(instructions) => instructions,
-        Err(error) => return Some(vec![gap_of(error, RollbackRoute::Layout)?]),
-    };
-    instructions.file = state_file(fs, opened).map(Arc::new);
-    let own = Rollback::new(store, &SinkOptions::default());
-    let mut recorded = None;
-    let mut trial = Trial {
-        opened,
-        request: &request,
-        instructions: &instructions,
-        route: RollbackRoute::Layout,
-        is_split: false,
-    };
-    let mut has_unforeseen_group = false;
-    for group in store.groups().ok()? {
-        let state = own.completed_state(&group).ok()?;
-        if let Some(gaps) = RollbackGap::all_of(&state, instructions.layout.clone()) {
-            recorded.get_or_insert_with(Vec::new).extend(gaps);
+        Err(StoreError::Refused { what, next_step, .. }) => {
+            return Some(vec![Obstacle::new(RollbackRoute::Layout, what, &next_step)]);
         }
-        if GroupLayout::of(&state)
-            .is_some_and(|layout| matches!(layout.codec(), ValueCodec::Protobuf(_)))
-        {
-            trial.route = RollbackRoute::Export;
-        }
-        trial.is_split |= whereabouts(&state) == Some(Whereabouts::SplitOff);
-        has_unforeseen_group |= trial.is_unforeseen(&state);
-    }
-    let mut gaps = RollbackGap::distinct(recorded?);
-    if gaps.iter().any(|gap| gap.route > RollbackRoute::Migrate) {
-        return Some(gaps);
-    }
-    let mut found = trial.first_gap(store);
-    if found.is_none() && has_unforeseen_group {
-        found = trial.first_later_gap().ok()?;
-    }
-    gaps.extend(found);
-    Some(gaps)
+        // The check of the log reports damage and I/O errors.
+        Err(_) => return None,
+    };
+    instructions.file = merged_file(fs, opened).map(Arc::new);
+    let rollback = Rollback::new(store, &SinkOptions::default()).following(instructions);
+    forecast(&rollback, &rollback.groups().ok()?).ok()
 }
 
 /// The groups for which the rollback of a FastLog would now warn of a snapshot that it leaves out.
@@ -107,120 +130,20 @@ pub fn groups_with_unproven_snapshot(fs: &dyn Fs, opened: Input<'_>) -> Option<V
         return None;
     }
     let request = Request::to(Format::Redb);
-    let mut instructions = rollback::instructions_in_node(fs, &request, opened).ok()?;
-    let imported_store = || StateFile::peek(fs, &opened.app_files(fs)?.base?).ok();
-    instructions.file = state_file(fs, opened).or_else(imported_store).map(Arc::new);
+    let instructions = Instructions {
+        file: merged_file(fs, opened).map(Arc::new),
+        ..rollback::instructions_in_node(fs, &request, opened).ok()?
+    };
     let options = resolve_options(&request, opened, &instructions).ok()?;
     rollback::view(Source::of(opened), &options, &instructions)?.unproven_snapshots().ok()
 }
 
-/// The file that a split has given to the state machine, if it can be read.
-fn state_file(fs: &dyn Fs, opened: Input<'_>) -> Option<StateFile> {
-    let state = opened.app_files(fs)?.state.filter(|state| state.is_split)?;
-    StateFile::peek(fs, state.existing(fs)?).ok()
-}
-
-/// `None` for damage and I/O errors, which the check of the log reports.
-fn gap_of(error: StoreError, route: RollbackRoute) -> Option<RollbackGap> {
-    match error {
-        StoreError::Refused { what, next_step, .. }
-        | StoreError::Unsupported { what, next_step, .. } => {
-            Some(RollbackGap::new(route, what, &next_step))
-        }
-        _ => None,
-    }
-}
-
-/// Plans `migrate --to redb` without any flag.
-struct Trial<'t> {
-    opened: Input<'t>,
-    request: &'t Request,
-    instructions: &'t Instructions,
-    /// What helps if the planner refuses.
-    route: RollbackRoute,
-    /// Whether some records are in the file of the state machine.
-    is_split: bool,
-}
-
-impl Trial<'_> {
-    /// Whether no conversion has tried the future of this group with the layout that the rollback will use.
-    /// An adapter writes records at each vote, so its future cannot be derived from the present state.
-    fn is_unforeseen(&self, state: &LogState) -> bool {
-        let has_other_layout =
-            self.instructions.layout.is_some() || RecordedLayout::of(state).is_none();
-        has_other_layout && GroupLayout::of(state).is_none()
-    }
-
-    /// The first refusal of the rollback of `store`.
-    fn first_gap(&self, store: &dyn Store) -> Option<RollbackGap> {
-        self.plan(store).unwrap_or_else(|error| gap_of(error, self.route))
-    }
-
-    /// The first refusal after a vote, or after a compaction.
-    fn first_later_gap(&self) -> Result<Option<RollbackGap>, StoreError> {
-        let store = self.opened.store;
-        let voted = LogView::new(store, |_, state| {
-            if self.is_unforeseen(&state) { after_vote(state) } else { state }
-        })?;
-        if let Some(gap) = self.first_gap(&voted) {
-            return Ok(Some(gap));
-        }
-        let compacted = LogView::new(store, |group, state| {
-            if self.is_unforeseen(&state) { after_compaction(store, group, state) } else { state }
-        })?;
-        Ok(self.first_gap(&compacted).map(RollbackGap::after_purge))
-    }
-
-    fn plan(&self, store: &dyn Store) -> Result<Option<RollbackGap>, StoreError> {
-        let options =
-            resolve_options(self.request, Input { store, ..self.opened }, self.instructions)?;
-        if self.is_split && self.instructions.file.is_none() {
-            return Ok(None);
-        }
-        let as_redb = Rollback::new(store, &options.sink).following(self.instructions.clone());
-        for group in as_redb.groups()? {
-            let state = as_redb.state(&group)?;
-            if let Some(gap) = obstacles(&state).into_iter().find_map(gap_of_obstacle) {
-                return Ok(Some(gap));
-            }
-            if let Some(bounds) = state.bounds {
-                as_redb.entries(&group, IndexRange::single(bounds.last()))?.next().transpose()?;
-            }
-        }
-        Ok(None)
-    }
-}
-
-fn gap_of_obstacle(obstacle: Obstacle) -> Option<RollbackGap> {
-    // The application advances its snapshot itself before it compacts.
-    if matches!(obstacle, Obstacle::OldSnapshot(_)) {
-        return None;
-    }
-    let loss = crate::migrate::unread::loss_of(obstacle);
-    let advice = format!(
-        "pass a layout that has such a record to --redb-layout, or add --allow-loss {} to the rollback",
-        loss.kind
-    );
-    Some(RollbackGap::new(RollbackRoute::Layout, loss.reason, &advice))
-}
-
-/// `state` after a vote for the same node in the next term.
-fn after_vote(mut state: LogState) -> LogState {
-    let term = Some(Term(state.hard.term.unwrap_or_default().0.saturating_add(1)));
-    state.hard.term = term;
-    if let Some(vote) = &mut state.hard.vote {
-        vote.term = term;
-    }
-    state
-}
-
-/// `state` after a compaction of all entries but the last.
-fn after_compaction(store: &dyn Store, group: &GroupId, state: LogState) -> LogState {
-    let Some(last) = state.bounds.map(IndexRange::last) else { return state };
-    let id_at = |index: LogIndex| {
-        let located = store.entries(group, IndexRange::single(index)).ok()?.next()?.ok()?;
-        Some(located.entry.id())
+/// The file from which a rollback will take the other tables, if it can be read.
+fn merged_file(fs: &dyn Fs, opened: Input<'_>) -> Option<StateFile> {
+    let files = opened.app_files(fs)?;
+    let path = match files.state.as_ref().filter(|state| state.is_split) {
+        Some(state) => state.existing(fs)?,
+        None => rollback::node::needed_import(fs, &files)?,
     };
-    let Some(mark) = last.previous().and_then(id_at) else { return state };
-    LogState { bounds: Some(IndexRange::single(last)), compacted: Some(mark), ..state }
+    StateFile::peek(fs, path).ok()
 }

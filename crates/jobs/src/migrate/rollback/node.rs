@@ -10,13 +10,46 @@ use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::{Error, LossName, OtherTables, Request};
 use crate::store::embedded::StoreKind;
 use crate::store::open::app_files::{
-    AppFiles, file_format, has_other_data, is_damaged_redb, is_same_place, kind_of_store,
-    states_of, why_outdated,
+    AppFiles, continues_state, file_format, has_other_data, is_damaged_redb, is_same_place,
+    kind_of_store, states_of, why_outdated,
 };
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
 use crate::store::{Format, Input, Store, StoreError};
 use crate::vfs::Fs;
+
+/// The file of the state machine that a rollback merges unless it is told otherwise: the recorded one, if it
+/// exists and is known to be this node's.
+pub(crate) fn recorded_state(fs: &dyn Fs, request: &Request, source: Input<'_>) -> Option<PathBuf> {
+    let wants_only_log =
+        request.group.is_some() || request.allow_loss.contains(&LossName::StateMachine);
+    if request.to != Format::Redb || wants_only_log {
+        return None;
+    }
+    let state = source.app_files(fs)?.state?;
+    if !state.is_split || !state.is_certain || state.is_of_original {
+        return None;
+    }
+    let path = state.existing(fs)?;
+    let format = file_format(fs, path)?;
+    let has_wanted_format =
+        request.redb_format.is_none_or(|wanted| wanted.number() == format.number());
+    has_wanted_format.then(|| path.to_owned())
+}
+
+/// Whether the imported store has, or may have, tables or keys that nothing else has.
+fn needs_import(fs: &dyn Fs, files: &AppFiles) -> bool {
+    let is_split = files.state.as_ref().is_some_and(|state| state.is_split);
+    let may_have_data = |base: &PathBuf| {
+        kind_of_store(fs, base) == Some(StoreKind::Redb) && has_other_data(fs, base) != Some(false)
+    };
+    !is_split && (files.needs_base() || files.base.iter().any(may_have_data))
+}
+
+/// The imported store, if a rollback merges it.
+pub(super) fn needed_import<'f>(fs: &dyn Fs, files: &'f AppFiles) -> Option<&'f Path> {
+    files.base.as_deref().filter(|_| needs_import(fs, files))
+}
 
 /// The conversion of a whole FastLog to redb.
 pub(in crate::migrate) struct NodeRollback<'r> {
@@ -24,9 +57,7 @@ pub(in crate::migrate) struct NodeRollback<'r> {
     request: &'r Request,
     log: &'r dyn Store,
     files: AppFiles,
-    /// Whether the result takes the path of the node's old log.
-    is_for_node: bool,
-    /// Whether the imported store has, or may have, tables or keys that nothing else has.
+    /// See [`needs_import`].
     needs_imported_store: bool,
 }
 
@@ -55,23 +86,8 @@ impl<'r> NodeRollback<'r> {
                 files.base = placeholder.imported_store(fs);
             }
         }
-        let is_for_node =
-            files.old_log.as_ref().is_some_and(|old_log| is_same_place(fs, old_log, place));
-        let is_split = files.state.as_ref().is_some_and(|state| state.is_split);
-        let may_have_data = |base: &PathBuf| {
-            kind_of_store(fs, base) == Some(StoreKind::Redb)
-                && has_other_data(fs, base) != Some(false)
-        };
-        let needs_imported_store =
-            !is_split && (files.needs_base() || files.base.iter().any(may_have_data));
-        Ok(Some(NodeRollback {
-            fs,
-            request,
-            log: source.store,
-            files,
-            is_for_node,
-            needs_imported_store,
-        }))
+        let needs_imported_store = needs_import(fs, &files);
+        Ok(Some(NodeRollback { fs, request, log: source.store, files, needs_imported_store }))
     }
 
     /// The imported store, if the result needs its other tables and can have its file format.
@@ -81,7 +97,8 @@ impl<'r> NodeRollback<'r> {
         }
         let base = self.files.base.as_deref()?;
         let format = file_format(self.fs, base)?;
-        let has_wanted_format = self.request.redb_format.is_none_or(|wanted| wanted == format);
+        let has_wanted_format =
+            self.request.redb_format.is_none_or(|wanted| wanted.number() == format.number());
         if has_wanted_format { Some(base) } else { None }
     }
 
@@ -96,9 +113,9 @@ impl<'r> NodeRollback<'r> {
                 "it is missing"
             });
         };
-        if let Some(own) = self.declared_state_instead_of(given) {
+        if let Some(own) = self.own_state_instead_of(given) {
             let reason = format!(
-                "the application has recorded that its state machine is in {}, not in {}",
+                "the FastLog records that the state machine is in {}, not in {}",
                 own.display(),
                 given.display()
             );
@@ -126,14 +143,14 @@ impl<'r> NodeRollback<'r> {
         Some(format!("{} {}", given.display(), why_outdated(self.fs, given, &groups)?))
     }
 
-    /// The intact store that the application has declared, if the node would get the `given` file instead.
-    fn declared_state_instead_of(&self, given: &Path) -> Option<&Path> {
-        let is_declared = self.files.record.as_ref()?.is_state_declared;
-        let state = self.files.state.as_ref()?;
-        if !state.is_split || !is_declared || !self.is_for_node {
-            return None;
-        }
-        state.contradicts(self.fs, given).filter(|own| !is_damaged_redb(self.fs, own))
+    /// The node's intact state machine, if the result would get the `given` file instead, and nothing shows
+    /// that this file is a later one.
+    fn own_state_instead_of(&self, given: &Path) -> Option<&Path> {
+        let state = self.files.state.as_ref().filter(|state| state.is_split && state.is_certain)?;
+        let own = state.contradicts(self.fs, given)?;
+        let is_superseded = continues_state(self.fs, given, own, &states_of(self.log))
+            && !self.files.record.as_ref().is_some_and(|record| record.is_state_declared);
+        (!is_superseded && !is_damaged_redb(self.fs, own)).then_some(own)
     }
 
     /// The loss of a rollback without the imported store, if `error` may be a refusal to merge that store.

@@ -30,6 +30,7 @@ fn is_confirmed(offered: &[u64]) -> bool {
         maker: &test.targets,
         clock: &OsClock,
         rollback: &Instructions::default(),
+        as_redb: None,
         destined: None,
         loss_in_node: None,
         forecast: None,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Check;
 use crate::event::Event;
+use crate::migrate::notes_about_unknown_rows;
 use crate::model::{AppendInstant, Finding, IndexRange, LogIndex};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
@@ -51,6 +52,7 @@ impl Check<'_> {
                 outcome.add([found.finding].into_iter().collect());
             }
             outcome.add(check_missing_fastlog(self.fs, self.clock, &opened).into_iter().collect());
+            outcome.add(notes_about_unknown_rows(fs, source));
         }
 
         report.start = self.predict_start(source, &node, location);

@@ -1,87 +1,196 @@
-//! What the conversion of a redb file predicts for the rollback of each of its groups.
+//! What a conversion from redb records for the rollback, and what it predicts about that rollback.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use crate::api::{Store, StoreError};
-use crate::formats::embedded::gaps::SharedFacts;
-use crate::formats::embedded::{Departure, MarkExample, RollbackGap};
+use crate::api::{SinkOptions, Store, StoreError};
+use crate::formats::embedded::purge_record::SharedEncodings;
+use crate::formats::embedded::raft_rs;
+use crate::formats::embedded::rollback::future::for_raft_rs;
+use crate::formats::embedded::rollback::old_records::OldRecords;
+use crate::formats::embedded::{
+    GroupLayout, Instructions, MarkExample, Marks, NamedKey, Obstacle, Record, Rollback,
+    RustLibrary, fold_records, record_departure,
+};
+use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::derived::COMPARED_GROUPS_MAX;
 use crate::formats::redb::other_tables::leftovers::Leftovers;
-use raftlog_model::{GroupId, LogState};
+use crate::formats::redb::other_tables::{
+    LogView, MarkKey, Row, StateFile, after_split, is_log_key, rows_of_small_tables,
+};
+use crate::formats::redb::words::{Words, parts_of_key};
+use raftlog_model::{GroupId, LogState, StableValue};
 use raftlog_vfs::Fs;
+
+/// What the user says about a redb log at its conversion.
+#[derive(Clone, Debug, Default)]
+pub struct Declarations {
+    /// The answers that are recorded for the rollback.
+    pub keys: Vec<NamedKey>,
+    /// Whether the user has given the layout by which the log is read.
+    pub has_layout: bool,
+    /// Whether everything but the log gets a file of its own.
+    pub is_split: bool,
+}
 
 /// The forecast for the groups that leave a redb file.
 #[derive(Debug, Default)]
 pub struct Forecast {
-    groups: BTreeMap<GroupId, GroupForecast>,
+    declarations: Declarations,
+    leftovers: BTreeMap<GroupId, Leftovers>,
     purge_mark: Option<MarkExample>,
-    /// See [`Departure::stranded_members`].
+    /// What the rollback of any group will meet.
+    pub obstacles: Vec<Obstacle>,
+    /// Where the file has a ConfState that would not reach the FastLog.
     pub stranded_members: Option<String>,
 }
 
-#[derive(Debug)]
-struct GroupForecast {
-    gaps: Vec<RollbackGap>,
-    leftovers: Option<Leftovers>,
-}
-
 impl Forecast {
-    /// Tries the rollback of each of these `groups` of `source`.
+    /// Plans the later rollback of these `groups` of `source`.
     ///
     /// # Errors
-    /// If the file cannot be read.
+    /// `Refused` if a declared key contradicts the file; the errors of reading it.
     pub fn of(
         fs: &dyn Fs,
         source: &dyn Store,
-        groups: &[(GroupId, LogState)],
+        mut groups: BTreeMap<GroupId, LogState>,
+        declarations: Declarations,
     ) -> Result<Forecast, StoreError> {
-        let Some((group, state)) = groups.first() else { return Ok(Forecast::default()) };
-        let first = Departure::read(fs, source, group, state.clone())?;
-        let mut forecast =
-            Forecast { stranded_members: first.stranded_members(), ..Forecast::default() };
-        let mut shared = SharedFacts::default();
-        let mut departures = Vec::new();
+        for (group, state) in &mut groups {
+            record_departure(state, source, group)?;
+        }
+        let Some(first) = groups.values().next() else { return Ok(Forecast::default()) };
+        let mut file = None;
+        let mut other_rows = Vec::new();
+        if let [only] = source.files() {
+            let opened = StateFile::peek(fs, &only.path)?;
+            other_rows = rows_beside_log(&opened, source, first)?;
+            file = declarations.is_split.then(|| Arc::new(opened));
+        }
+        let mut forecast = Forecast {
+            declarations,
+            stranded_members: stranded_members(first, &other_rows),
+            purge_mark: shared_purge_mark(&groups),
+            ..Forecast::default()
+        };
         for (position, (group, state)) in groups.iter().enumerate() {
-            let departure = first.of_sibling(position, group, state.clone())?;
-            departure.add_facts_to(&mut shared);
-            departures.push((group, departure));
+            let rows = if position < COMPARED_GROUPS_MAX { &other_rows[..] } else { &[] };
+            forecast.leftovers.extend(Leftovers::of(state, rows).map(|it| (group.clone(), it)));
         }
-        if groups.iter().any(|(group, _)| group.name().is_some()) {
-            forecast.purge_mark = shared.mark_example();
+
+        let chosen = Vec::from_iter(groups.keys().cloned());
+        let converted = forecast.converted(source, groups)?;
+        // The source has the rows that a split moves, so it stands for the file of the state machine.
+        let instructions = Instructions { file, ..Instructions::default() };
+        let rollback = Rollback::new(&converted, &SinkOptions::default()).following(instructions);
+        if !forecast.declarations.keys.is_empty() {
+            rollback.refuse_contradictions(&chosen)?;
         }
-        for (group, departure) in departures {
-            let leftovers = departure.leftovers();
-            let gaps = departure.gaps(&shared);
-            forecast.groups.insert(group.clone(), GroupForecast { gaps, leftovers });
-        }
+        forecast.obstacles = rollback.forecast(&chosen, Vec::new())?;
         Ok(forecast)
     }
 
-    /// What the rollback of any group will lack.
-    pub fn gaps(&self) -> Vec<RollbackGap> {
-        RollbackGap::distinct(self.groups.values().flat_map(|group| group.gaps.iter().cloned()))
+    /// `source` with the states that these `groups` will have in FastLog.
+    fn converted<'s>(
+        &self,
+        source: &'s dyn Store,
+        mut groups: BTreeMap<GroupId, LogState>,
+    ) -> Result<LogView<'s>, StoreError> {
+        let split_mark = self.declarations.is_split.then(|| MarkKey::of(source)).transpose()?;
+        LogView::new(source, |group, unchosen| {
+            let Some(mut state) = groups.remove(group) else { return unchosen };
+            if let Some(mark) = &split_mark {
+                mark.note_in(&mut state);
+                state = after_split(state, source);
+            }
+            fold_records(&mut state, source, group);
+            self.record_in(group, &mut state);
+            state
+        })
     }
 
-    /// Records the forecast for `group` in the `state` that goes to FastLog.
+    /// Records what the rollback of `group` needs in the `state` that goes to FastLog.
     pub fn record_in(&self, group: &GroupId, state: &mut LogState) {
-        let Some(GroupForecast { gaps, leftovers }) = self.groups.get(group) else { return };
         let mut note = RedbNote::read(&state.note);
-        note.rollback_gaps = Some(gaps.clone());
-        note.leftovers.clone_from(leftovers);
+        note.leftovers = self.leftovers.get(group).cloned();
         note.purge_mark.clone_from(&self.purge_mark);
+        note.answers.clone_from(&self.declarations.keys);
+        if let Some(description) = &mut note.described {
+            description.is_confirmed = self.declarations.has_layout;
+        }
         state.note = note.write();
     }
 }
 
-impl RollbackGap {
-    /// `gaps` without repetitions. Most groups of a log have the same gaps.
-    pub fn distinct(gaps: impl IntoIterator<Item = RollbackGap>) -> Vec<RollbackGap> {
-        let mut distinct = Vec::new();
-        for gap in gaps {
-            if !distinct.contains(&gap) {
-                distinct.push(gap);
-            }
-        }
-        distinct
+/// The rows of the small tables of `file` that are not part of the log with this `state`.
+fn rows_beside_log(
+    file: &StateFile,
+    source: &dyn Store,
+    state: &LogState,
+) -> Result<Vec<Row>, StoreError> {
+    let description = RecordedLayout::of(state);
+    let others = BTreeMap::from_iter(source.other_contents());
+    let tables = file.tables.iter().filter(|table| others.contains_key(&table.name));
+    rows_of_small_tables(&file.pages, tables, &|table, key| {
+        description.as_ref().is_some_and(|layout| layout.has_row(table, false)(key))
+    })
+}
+
+/// The layout and the state that the adapter for raft-rs would see, if this is a log of that library.
+fn in_raft_rs(state: &LogState) -> Option<(GroupLayout, LogState)> {
+    if Marks::of(state)?.library() != Some(RustLibrary::RaftRs) {
+        return None;
     }
+    let state = for_raft_rs(state).unwrap_or_else(|| state.clone());
+    Some((GroupLayout::of(&state).filter(GroupLayout::is_protobuf)?, state))
+}
+
+/// The form of the purge marks of named groups, which must outlast the groups that show it.
+fn shared_purge_mark(groups: &BTreeMap<GroupId, LogState>) -> Option<MarkExample> {
+    if groups.keys().all(|group| group.name().is_none()) {
+        return None;
+    }
+    let mut marks = SharedEncodings::default();
+    for (layout, state) in groups.values().filter_map(in_raft_rs) {
+        if let Some(old) = OldRecords::of(&layout, &state, None) {
+            old.add_marks_to(&mut marks);
+        }
+    }
+    marks.example()
+}
+
+/// Says where the file has a ConfState that would not reach the FastLog with the group of this state.
+fn stranded_members(stored: &LogState, other_rows: &[Row]) -> Option<String> {
+    let (layout, mut state) = in_raft_rs(stored)?;
+    let members = layout.key(&state, Record::Members);
+    if state.stable.contains_key(&members) && is_log_key(stored, &members) {
+        return None;
+    }
+    let has_snapshot = state.snapshot.as_ref().is_some_and(|snapshot| !snapshot.note.is_empty());
+    let may_be_members =
+        |name: Words| name.names_members() || !has_snapshot && name.may_name_members();
+    for (key, value) in &state.stable {
+        if raft_rs::is_opaque(Record::Members, &value.bytes)
+            && parts_of_key(key).any(may_be_members)
+        {
+            return Some(format!(
+                "the voters seem to be in the record \"{}\", which is not a ConfState in protobuf, so the node would start without them",
+                key.escape_ascii()
+            ));
+        }
+    }
+    state.stable.retain(|key, _| !is_log_key(stored, key));
+    for row in other_rows {
+        state
+            .stable
+            .extend(row.value.as_ref().map(|value| (row.name(), StableValue::bytes(value))));
+    }
+    let mut rows = state.stable.iter();
+    let (key, _) =
+        rows.find(|(key, value)| raft_rs::is_record(Record::Members, key, &value.bytes))?;
+    Some(format!(
+        "the ConfState in \"{}\" would not reach the FastLog, so the node would have no voters",
+        key.escape_ascii()
+    ))
 }

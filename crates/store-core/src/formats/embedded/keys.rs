@@ -1,6 +1,12 @@
 //! The names under which a program keeps its records.
 
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
 use crate::api::Names;
+use crate::formats::embedded::guesses::meaning;
 use crate::formats::embedded::{GroupLayout, Record, raft_rs};
 use crate::formats::redb::layout::{KeyForm, RecordTables, ValueForm};
 use crate::formats::redb::note::{KeyNote, RedbNote};
@@ -41,8 +47,13 @@ impl KeyRole {
     }
 }
 
-/// What the operator says about a key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// In place of a name, this says that the application does not store the record.
+const NO_KEY: &str = "none";
+const OPTIONAL: &str = "optional-";
+
+/// What the operator says about a key. Its text is `ROLE=NAME`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
 pub struct NamedKey {
     role: KeyRole,
     name: String,
@@ -59,6 +70,63 @@ impl NamedKey {
     pub fn optional(record: Record, name: &str) -> NamedKey {
         NamedKey { is_option: true, ..NamedKey::new(KeyRole::Record(record), name) }
     }
+
+    /// Adds the `new` answers to the `known` ones. Each replaces an earlier one for its role or its key.
+    #[doc(hidden)]
+    pub fn add_all(known: &mut Vec<NamedKey>, new: &[NamedKey]) {
+        for key in new {
+            if known.contains(key) {
+                continue;
+            }
+            known.retain(|old| {
+                let has_same_role = old.role == key.role && key.role != KeyRole::Other;
+                let has_same_name = old.name == key.name && key.name != NO_KEY;
+                !has_same_role && !has_same_name
+            });
+            known.push(key.clone());
+        }
+    }
+}
+
+impl fmt::Display for NamedKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let optional = if self.is_option { OPTIONAL } else { "" };
+        write!(f, "{optional}{}={}", self.role.as_str(), self.name)
+    }
+}
+
+impl FromStr for NamedKey {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<NamedKey, String> {
+        let (word, name) = text.split_once('=').unwrap_or((text, ""));
+        let optional = word.strip_prefix(OPTIONAL);
+        let role = KeyRole::all().find(|role| role.as_str() == optional.unwrap_or(word));
+        match (role, optional) {
+            (Some(role), None) if !name.is_empty() => Ok(NamedKey::new(role, name)),
+            (Some(KeyRole::Record(record)), Some(_)) if !name.is_empty() => {
+                Ok(NamedKey::optional(record, name))
+            }
+            _ => {
+                let roles = Vec::from_iter(KeyRole::all().map(KeyRole::as_str));
+                Err(format!("expected ROLE=NAME, where ROLE is one of {}", roles.join(", ")))
+            }
+        }
+    }
+}
+
+impl TryFrom<String> for NamedKey {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<NamedKey, String> {
+        text.parse()
+    }
+}
+
+impl From<NamedKey> for String {
+    fn from(key: NamedKey) -> String {
+        key.to_string()
+    }
 }
 
 #[doc(hidden)]
@@ -66,6 +134,11 @@ impl GroupLayout {
     /// What the group's note says about the key of a record.
     pub fn key_note(&self, record: Record) -> Option<&KeyNote> {
         self.keys.get(record.role())
+    }
+
+    /// Whether the tables of the group are those of a redb file, and not only the usual ones.
+    pub fn has_known_tables(&self, state: &LogState) -> bool {
+        state.schema.is_some() && !RedbNote::read(&state.note).tables_unknown
     }
 
     /// The key that the known project `schema` has for a record.
@@ -139,8 +212,17 @@ impl GroupLayout {
 }
 
 impl NamedKey {
-    pub(super) fn is_of(&self, record: Record) -> bool {
-        self.role == KeyRole::Record(record)
+    /// Whether this says that the application does not store `record`.
+    pub(crate) fn denies(&self, record: Record) -> bool {
+        self.role == KeyRole::Record(record) && self.name == NO_KEY
+    }
+
+    pub(super) fn has_role(&self, role: &str) -> bool {
+        self.role.as_str() == role
+    }
+
+    pub(super) fn names_table_of(&self, record: Record) -> bool {
+        self.role == KeyRole::Record(record) && self.name.contains('/')
     }
 
     /// Writes the role into the note of a group, and moves the value of a record to this key. `layout`
@@ -158,6 +240,9 @@ impl NamedKey {
                 let key = found.map(|(_, key)| String::from_utf8_lossy(&key).into_owned());
                 note.unrelated.extend(key.into_iter().chain([name.clone()]));
             }
+            (KeyRole::Record(record), _) if self.denies(record) => {
+                return refuse_denial(record, &note);
+            }
             (_, None) => {
                 let role = role.as_str();
                 return Err(format!(
@@ -165,7 +250,18 @@ impl NamedKey {
                 ));
             }
             (KeyRole::Record(record), Some((layout, key))) => {
-                let key = layout.key_in_table(name, state, file, &mut note).unwrap_or(key);
+                let in_table = layout.key_in_table(name, state, file, &mut note);
+                if in_table.is_none() {
+                    layout.refuse_unknown_table(name, state, &note)?;
+                }
+                let key = in_table.unwrap_or(key);
+                if let Some(seen) = layout.seen_key(state, record).filter(|seen| *seen != key) {
+                    return Err(format!(
+                        "the old file has {} under the key \"{}\", and not under \"{name}\"",
+                        meaning(record),
+                        seen.escape_ascii()
+                    ));
+                }
                 let noted = layout.key_note(record).map(|key| key.option);
                 let option = noted.or(layout.wraps(state, record)).unwrap_or_default();
                 let bare = layout.whole_record(state, record).filter(|_| *is_option && !option);
@@ -193,6 +289,21 @@ impl NamedKey {
     }
 }
 
+/// Refuses the answer that an application does not store `record`, if that cannot be true.
+fn refuse_denial(record: Record, note: &RedbNote) -> Result<(), String> {
+    if !matches!(record, Record::Purged | Record::Committed) {
+        return Err(format!("a rollback cannot leave out {}", meaning(record)));
+    }
+    // A field that raftlog could not read has got its role by a guess.
+    if note.described.as_ref().is_some_and(|description| !description.has_known_field(record)) {
+        return Ok(());
+    }
+    match note.seen.iter().find(|place| place.role == record.role()) {
+        Some(place) => Err(format!("the old file has {} in {place}", meaning(record))),
+        None => Ok(()),
+    }
+}
+
 pub(super) fn not_reproduced(key: &[u8]) -> String {
     format!("raftlog's encoder does not reproduce the original record \"{}\"", key.escape_ascii())
 }
@@ -213,6 +324,27 @@ impl GroupLayout {
             || self.opaque == Some(true)
             || self.reproduces(record, old)
                 && self.codec().log_id(old).flatten().is_none_or(was_in_log)
+    }
+
+    /// Refuses a `name` that begins like `TABLE/KEY`, although the old file has neither such a table nor a key
+    /// with that prefix.
+    fn refuse_unknown_table(
+        &self,
+        name: &str,
+        state: &LogState,
+        note: &RedbNote,
+    ) -> Result<(), String> {
+        let Some((table, _)) = name.split_once('/') else { return Ok(()) };
+        let prefix = format!("{table}/");
+        let has_prefix = |key: &Vec<u8>| {
+            let mut rows = self.tables.confs.iter().filter_map(|it| it.row_key(key));
+            rows.any(|row| row.starts_with(prefix.as_bytes()))
+        };
+        if note.seen.is_empty() || state.stable.keys().any(has_prefix) {
+            return Ok(());
+        }
+        let tables = self.tables_for_records().join(" or ");
+        Err(format!("the old file has no table \"{table}\"; in TABLE/KEY, TABLE is {tables}"))
     }
 
     /// The stable key for a `name` of the form `TABLE/KEY`. A table that only `file` has becomes one of

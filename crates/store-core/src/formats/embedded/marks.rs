@@ -4,6 +4,7 @@
 use crate::codec::ValueCodec;
 use crate::formats::embedded::{GroupLayout, Record, RestartVote, recorded_node_id};
 use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::note::RedbNote;
 use raftlog_model::{LogIndex, LogState, StableValue};
 
 /// The Raft library of a Rust application.
@@ -99,6 +100,12 @@ impl<'s> Marks<'s> {
             Encoding::Named(_) => in_state,
             Encoding::Described(layout) => in_state.max(layout.covered(&self.state.stable)),
         }
+    }
+
+    /// Whether an adapter has run on the log, and a rollback leaves out its purge mark, because the application
+    /// stores none in redb.
+    pub fn derives_purge_mark(&self) -> bool {
+        self.is_of_adapter() && RedbNote::read(&self.state.note).stores_no_purge_mark()
     }
 
     /// Whether it is certain that no purge is recorded. `has_other_rows` says whether the application has

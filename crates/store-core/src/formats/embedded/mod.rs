@@ -7,10 +7,10 @@
 //! `restart` holds the vote for a start after a crash, and `rollback` shows a whole
 //! FastLog as the program would hold it in redb.
 
+mod answers;
 mod confirmed_marks;
 mod empty_tables;
 mod forecast;
-mod gaps;
 mod guesses;
 mod keys;
 mod layout;
@@ -31,15 +31,14 @@ mod rollback;
 #[doc(hidden)]
 pub use crate::formats::redb::note::KeyNote;
 #[doc(hidden)]
+pub use answers::Answers;
 #[doc(hidden)]
 pub use confirmed_marks::ConfirmedMarks;
 #[doc(hidden)]
 pub use empty_tables::adopt_empty_tables;
 #[doc(hidden)]
-pub use forecast::Forecast;
-pub(crate) use gaps::Departure;
-#[doc(hidden)]
-pub use gaps::{RollbackGap, RollbackRoute, stores_no_marks};
+pub use forecast::{Declarations, Forecast};
+pub(crate) use guesses::is_key_of_hashicorp;
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
 #[doc(hidden)]
@@ -72,4 +71,7 @@ pub use siblings::{Siblings, TABLES_FILE, is_new_group, records_only_tables, sta
 
 pub use rollback::Rollback;
 #[doc(hidden)]
-pub use rollback::{Instructions, with_hashicorp_keys};
+pub use rollback::{
+    Instructions, Obstacle, Omission, Onset, RollbackRoute, obstacle_to_adapter,
+    with_hashicorp_keys,
+};

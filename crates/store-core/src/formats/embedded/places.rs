@@ -1,6 +1,8 @@
 //! Lists the tables and records of a redb log, so that a rollback can tell which of those that it writes
 //! the application has written too.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use crate::formats::embedded::{GroupLayout, Record};
@@ -25,6 +27,15 @@ pub struct RedbPlace {
     pub form: Option<String>,
 }
 
+impl fmt::Display for RedbPlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            Some(key) => write!(f, "the record {}/{key}", self.table),
+            None => write!(f, "the table {}", self.table),
+        }
+    }
+}
+
 impl RedbPlace {
     /// The role of a table without entries.
     pub const RECORDS: &str = "records";
@@ -32,6 +43,10 @@ impl RedbPlace {
     pub(crate) fn table(table: String, is_log: bool, key: &str, value: &str) -> RedbPlace {
         let role = if is_log { "entries" } else { RedbPlace::RECORDS }.to_owned();
         RedbPlace { table, key: None, role, form: Some(format!("{key} -> {value}")) }
+    }
+
+    pub(super) fn is_at(&self, other: &RedbPlace) -> bool {
+        self.table == other.table && self.key == other.key
     }
 
     pub(super) fn is_log_with_byte_keys(&self) -> bool {

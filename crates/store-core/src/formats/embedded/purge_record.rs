@@ -149,8 +149,6 @@ pub(super) struct SharedEncodings {
     by_key: BTreeMap<Vec<u8>, Vec<Encoding>>,
     /// The keys under which some group has a mark that its log confirms.
     confirmed: BTreeSet<Vec<u8>>,
-    /// The keys that the application or the operator has declared.
-    declared: BTreeSet<Vec<u8>>,
 }
 
 impl SharedEncodings {
@@ -184,15 +182,6 @@ impl SharedEncodings {
         let [key] = Vec::from_iter(&self.confirmed)[..] else { return None };
         let value = write(self.by_key.get(key)?, Flavor::Eraftpb, MarkExample::ID, &[])?;
         Some(MarkExample { key: String::from_utf8(key.clone()).ok()?, value })
-    }
-
-    pub(super) fn declare(&mut self, key: &[u8]) {
-        self.declared.insert(key.to_vec());
-    }
-
-    /// Whether a mark that reads as a `SnapshotMetadata` is one. That is the documented form of a declared key.
-    fn is_settled(&self, key: &[u8]) -> bool {
-        self.is_confirmed(key) || self.declared.contains(key)
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &[u8]> {
@@ -233,7 +222,7 @@ impl MarkWriter<'_> {
         }
         let members = if has_members(old) { self.members } else { &[] };
         // Both messages also have the same bytes for a new mark whose index equals its term.
-        if may_be_entry(key, old) && !self.shared.is_settled(key) && id.index.0 != id.term.0 {
+        if may_be_entry(key, old) && !self.shared.is_confirmed(key) && id.index.0 != id.term.0 {
             return None;
         }
         write(&encodings, self.flavor, id, members)
@@ -244,7 +233,7 @@ impl MarkWriter<'_> {
     pub(super) fn created(&self, key: &[u8], id: LogId) -> Option<Vec<u8>> {
         match self.shared.by_key.get(key) {
             None => write(&[Encoding::Metadata], self.flavor, id, self.members),
-            Some(shared) if self.shared.is_settled(key) => {
+            Some(shared) if self.shared.is_confirmed(key) => {
                 write(shared, self.flavor, id, self.members)
             }
             Some(_) => None,

@@ -1,15 +1,25 @@
 //! Shows a FastLog as its program would hold it in redb.
+//!
+//! `declared` combines what the old file has shown with what the user has said. From that, `plan` makes the plan
+//! of a group: its tables, its records and its obstacles. This file carries out the plan, and `forecast` makes
+//! it for the later states that `future` builds.
 
+mod declared;
+mod forecast;
+pub(super) mod future;
 mod named;
+mod obstacle;
 pub(super) mod old_records;
+mod plan;
 mod rows;
 mod snapshots;
 mod tables;
 
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use crate::api::{
     Batches, Entries, Format, Heads, Located, LogSource, Profile, RecordScan, SinkOptions, Store,
@@ -19,26 +29,33 @@ use crate::codec::ValueCodec;
 use crate::codec::raft_protobuf::snapshot_metadata;
 use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
+use crate::formats::embedded::rollback::declared::StoreFacts;
 use crate::formats::embedded::rollback::named::Returning;
-use crate::formats::embedded::rollback::old_records::{NewRecord, OldRecords};
+use crate::formats::embedded::rollback::old_records::OldRecords;
+use crate::formats::embedded::rollback::plan::{GroupLog, Plan, RowEncoding};
 use crate::formats::embedded::rollback::rows::Rows;
 use crate::formats::embedded::rows::{read_entry, with_lookup};
 use crate::formats::embedded::{
-    GroupLayout, KeyRole, NamedKey, Record, RedbTables, Siblings, is_new_group,
+    GroupLayout, KeyRole, NamedKey, Record, RedbPlace, RedbTables, is_new_group,
 };
-use crate::formats::redb::described::{self, Adapted, LogLayout, RecordedLayout, SCHEMA_NAME};
+use crate::formats::redb::described::{self, LogLayout, RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::layout::KeyForm;
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::derived::{COMPARED_GROUPS_MAX, OtherData};
 use crate::formats::redb::other_tables::{
-    LAYOUT_KEY, StateFile, ends, names_purge_mark, set_whereabouts, whereabouts,
+    StateFile, names_purge_mark, set_whereabouts, whereabouts,
 };
 use crate::formats::redb::{origin, schemas};
-use raftlog_model::{
-    AsEntryRef, Entry, GroupId, IndexRange, LogIndex, LogState, StableMap, StableValue,
-};
+use raftlog_model::{AsEntryRef, Entry, GroupId, IndexRange, LogIndex, LogState, StableMap};
 use raftlog_vfs::parent_of;
 
+pub use forecast::obstacle_to_adapter;
 pub use named::with_hashicorp_keys;
+pub use obstacle::{Obstacle, Omission, Onset, RollbackRoute};
+
+/// Begins the advice of a refused rollback.
+const LOG_IS_INTACT: &str =
+    "the log is intact, and the application can continue to use it on FastLog. To roll back";
 
 /// A FastLog whose entries and records are those that a redb reader will find after the rollback.
 /// What cannot be written in the program's codec is refused while it is read, and so before a target
@@ -54,7 +71,10 @@ pub struct Rollback<'s> {
     /// Whether a snapshot is left out if the application is not known to have a record for it.
     omits_snapshots: bool,
     in_bytes: OnceLock<bool>,
-    siblings: OnceLock<Option<Siblings>>,
+    facts: OnceLock<StoreFacts>,
+    plans: Mutex<BTreeMap<GroupId, Arc<Plan>>>,
+    /// The groups that are compared with the file of the state machine, and what that file has.
+    other_data: OnceLock<(BTreeSet<GroupId>, OtherData)>,
     mark_encodings: OnceLock<SharedEncodings>,
     misread_entries: OnceLock<Vec<Entry>>,
 }
@@ -72,6 +92,12 @@ pub struct Instructions {
     pub file: Option<Arc<StateFile>>,
     /// Whether only the tables are wanted. A record that cannot be written is then no error.
     pub is_outline: bool,
+    /// What the user lets the result lack, instead of answering a question.
+    pub accepted: Vec<Omission>,
+    /// The records in the file that the application has imported.
+    pub imported_records: Vec<RedbPlace>,
+    /// Whether the application has imported a file that is gone, or that raftlog cannot read.
+    pub lacks_imported_file: bool,
 }
 
 /// Makes the errors about one group.
@@ -91,10 +117,7 @@ impl Refusals {
 
     /// The error for something that a program has written, but its redb schema cannot hold.
     fn unwritable(&self, what: &str) -> StoreError {
-        self.refused(
-            what,
-            &format!("the log is intact, and the application can continue to use it on FastLog. To roll back, {USE_EXPORT_TO}"),
-        )
+        self.refused(what, &format!("{LOG_IS_INTACT}, {USE_EXPORT_TO}"))
     }
 }
 
@@ -118,7 +141,9 @@ impl<'s> Rollback<'s> {
             is_for_comparison: false,
             omits_snapshots: true,
             in_bytes: OnceLock::new(),
-            siblings: OnceLock::new(),
+            facts: OnceLock::new(),
+            plans: Mutex::default(),
+            other_data: OnceLock::new(),
             mark_encodings: OnceLock::new(),
             misread_entries: OnceLock::new(),
         }
@@ -130,54 +155,93 @@ impl<'s> Rollback<'s> {
         Rollback { omits_snapshots: !instructions.accepts_documented_keys, instructions, ..self }
     }
 
-    /// The state of a group in FastLog, with what the other groups show about its tables and keys.
-    ///
-    /// # Errors
-    /// If that state cannot be read.
-    #[doc(hidden)]
-    pub fn completed_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        let mut state = self.store.state(group)?;
-        let siblings = self.siblings.get_or_init(|| {
-            let with_state = |group| self.store.state(&group).ok().map(|state| (group, state));
-            Siblings::of(self.store.groups().ok()?.into_iter().filter_map(with_state))
-        });
-        if let Some(siblings) = siblings {
-            siblings.complete(&mut state);
+    /// The plan for `group` as it is now.
+    pub(crate) fn plan(&self, group: &GroupId) -> Result<Arc<Plan>, StoreError> {
+        let plans = || self.plans.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(plan) = plans().get(group) {
+            return Ok(Arc::clone(plan));
         }
-        Ok(state)
+        let plan = Arc::new(self.plan_of(GroupLog::read(self.store, group)?)?);
+        plans().insert(group.clone(), Arc::clone(&plan));
+        Ok(plan)
     }
 
-    /// The state of a group with the records that its application would have stored.
-    fn told_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        let mut state = self.declared_state(group)?;
-        self.omit_spare_snapshot(group, &mut state)?;
-        // Where groups share their tables, only a row shows that an empty group exists.
-        if let Some(layout) = GroupLayout::of(&state).filter(GroupLayout::is_protobuf)
-            && state.hard.term.is_none()
-            && state.bounds.is_none()
-            && is_new_group(group, &state)
-            && !layout.is_guessed(&state, Record::Vote)
-        {
-            let key = layout.key(&state, Record::Vote);
-            state.stable.entry(key).or_insert_with(|| StableValue::bytes(&[]));
+    /// The obstacles of `group` with which the rollback goes on, if the user accepts their omissions.
+    #[doc(hidden)]
+    pub fn omissions(&self, group: &GroupId) -> Vec<Obstacle> {
+        // The state of the group reports why it has no plan.
+        let Ok(plan) = self.plan(group) else { return Vec::new() };
+        plan.obstacles.iter().filter(|obstacle| obstacle.omission.is_some()).cloned().collect()
+    }
+
+    /// Whether `obstacle` stops the rollback. The loss of keys or of a snapshot is no question, and needs the
+    /// same consent as any other loss.
+    fn is_stopped_by(&self, obstacle: &Obstacle) -> bool {
+        match obstacle.omission {
+            _ if self.instructions.is_outline => false,
+            None => true,
+            Some(Omission::Keys(_) | Omission::Snapshot) => false,
+            Some(omission) => {
+                !self.is_for_comparison && !self.instructions.accepted.contains(&omission)
+            }
         }
-        Ok(state)
+    }
+
+    /// Refuses a group with all that stops its rollback.
+    fn refuse_obstacles(&self, group: &GroupId, plan: &Plan) -> Result<(), StoreError> {
+        let stopping = Vec::from_iter(plan.obstacles.iter().filter(|it| self.is_stopped_by(it)));
+        if stopping.is_empty() {
+            return Ok(());
+        }
+        let causes = Vec::from_iter(stopping.iter().map(|obstacle| obstacle.cause.as_str()));
+        let what = causes.join("; ");
+        if stopping.iter().any(|obstacle| obstacle.route == RollbackRoute::Export) {
+            return Err(self.refusals(group).unwritable(&what));
+        }
+        let mut answers = Vec::from_iter(stopping.iter().map(|obstacle| obstacle.remedy.as_str()));
+        answers.dedup();
+        let next_step = format!(
+            "{LOG_IS_INTACT}, {}. An application on an adapter can instead write its own store, with \
+             `export_to`",
+            answers.join(". Also, ")
+        );
+        Err(self.refusal(group, &what, &next_step))
+    }
+
+    /// What the file of the state machine has outside the tables of the group that is `written` so. `None`
+    /// without that file, and beyond the first groups.
+    fn other_data(
+        &self,
+        group: &GroupId,
+        written: &LogState,
+    ) -> Result<Option<&OtherData>, StoreError> {
+        let Some(file) = &self.instructions.file else { return Ok(None) };
+        let (groups, data) = match self.other_data.get() {
+            Some(known) => known,
+            None => {
+                let groups = self.store.groups()?.into_iter().take(COMPARED_GROUPS_MAX).collect();
+                let data = file.other_data(written)?;
+                self.other_data.get_or_init(|| (groups, data))
+            }
+        };
+        Ok(groups.contains(group).then_some(data))
     }
 
     /// Whether a group has nothing to store, and no table of its own that would show it.
     fn leaves_no_trace(&self, group: &GroupId) -> bool {
-        let is_empty = |state: &LogState| state.bounds.is_none() && state.hard.term.is_none();
-        if !self.store.state(group).is_ok_and(|state| is_empty(&state)) {
+        let Ok(stored) = self.store.state(group) else { return false };
+        if stored.bounds.is_some() || stored.hard.term.is_some() {
             return false;
         }
-        let Ok(state) = self.told_state(group) else { return false };
+        let Ok(state) = self.told_state(group, stored) else { return false };
         let note = RedbNote::read(&state.note);
-        let shares_tables = match note.described {
+        let given = self.instructions.layout.as_ref().map(RecordedLayout::of_layout);
+        let shares_tables = match given.or(note.described) {
             Some(description) => description.log_tables().around.is_none(),
             None => note.layout.is_some_and(|layout| layout.logs.key == KeyForm::Pair),
         };
         shares_tables
-            && is_new_group(group, &state)
+            && group.name().is_some()
             && state.compacted.is_none()
             && state.stable.is_empty()
     }
@@ -208,29 +272,6 @@ impl<'s> Rollback<'s> {
         Ok(Some(rows))
     }
 
-    /// The state of a group in FastLog, with what the user says about its keys.
-    fn declared_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        let (mut state, Instructions { keys, file, .. }) =
-            (self.completed_state(group)?, &self.instructions);
-        state.stable.remove(LAYOUT_KEY);
-        let layout = GroupLayout::in_store(&state, self.store, group);
-        if let Some(layout) = layout.filter(|it| it.stores_no_commit(&state))
-            && !keys.iter().any(|key| key.is_of(Record::Committed))
-            && !self.has_layout(&state)
-        {
-            state.stable.remove(&layout.key(&state, Record::Committed));
-            state.hard.commit = None;
-        }
-        for key in keys {
-            let layout = GroupLayout::in_store(&state, self.store, group);
-            let next_step = "omit that --redb-key, and add the field to the layout file for --redb-layout, or \
-                 use `export_to` (adapters only)";
-            let applied = key.apply(&mut state, layout, file.as_deref());
-            applied.map_err(|what| self.refusals(group).refused(&what, next_step))?;
-        }
-        Ok(state)
-    }
-
     /// Whether a group with this `state` is written by a layout.
     fn has_layout(&self, state: &LogState) -> bool {
         let has_other_schema = self.tables.schema.as_deref().is_some_and(|it| it != SCHEMA_NAME);
@@ -243,7 +284,8 @@ impl<'s> Rollback<'s> {
     #[doc(hidden)]
     pub fn is_in_bytes(&self) -> bool {
         let is_unreadable = |group: &GroupId| {
-            let Ok(state) = self.told_state(group) else { return false };
+            let Ok(stored) = self.store.state(group) else { return false };
+            let Ok(state) = self.told_state(group, stored) else { return false };
             let layout = GroupLayout::of(&state).filter(|_| !self.has_layout(&state));
             layout.filter(GroupLayout::writes_records).is_some_and(|layout| {
                 layout.opaque == Some(true)
@@ -296,10 +338,13 @@ impl<'s> Rollback<'s> {
         let has_snapshot = |group| other.state(group).is_ok_and(|state| state.snapshot.is_some());
         view.omits_snapshots = !other.groups()?.iter().any(has_snapshot);
         view.in_bytes.get_or_init(|| is_raw);
-        let is_refused =
-            |group| matches!(view.program_state(group), Err(StoreError::Refused { .. }));
+        let is_refused = |group| matches!(view.state(group), Err(StoreError::Refused { .. }));
         let can_go_back = !store.groups()?.iter().any(is_refused);
         Ok(can_go_back.then_some(Rollback { is_strict: false, ..view }))
+    }
+
+    fn refusal(&self, group: &GroupId, what: &str, next_step: &str) -> StoreError {
+        self.refusals(group).refused(what, next_step)
     }
 
     fn refusals(&self, group: &GroupId) -> Refusals {
@@ -308,49 +353,6 @@ impl<'s> Rollback<'s> {
             dir: file.map(parent_of).map(Into::into).unwrap_or_default(),
             group: group.clone(),
         }
-    }
-
-    /// A group that is written by a layout.
-    fn described(&self, group: &GroupId) -> Result<Option<described::Returning>, StoreError> {
-        let mut state = self.told_state(group)?;
-        if !self.has_layout(&state) {
-            return Ok(None);
-        }
-        let (adapter, mut leaders) = (GroupLayout::in_store(&state, self.store, group), Vec::new());
-        let note = RedbNote::read(&state.note);
-        let has_tables = adapter.as_ref().is_some_and(|it| {
-            !note.tables_unknown && state.schema.is_some() && !it.is_guessed(&state, Record::Vote)
-        });
-        if let Some(layout) = &adapter {
-            layout.settle(&mut state);
-            let recorded = note.described.as_ref().map(|description| &description.layout);
-            let written_by = self.instructions.layout.as_ref().or(recorded);
-            let mark = self.purge_mark(group, layout, &state, written_by)?;
-            state.stable.extend(mark.map(|mark| (mark.key, mark.value)));
-            let read = |index| read_entry(self.store, group, index);
-            leaders = with_lookup(read, |lookup| layout.leaders(&state, lookup))?;
-            let whole = with_lookup(read, |lookup| layout.whole_records(&state, lookup))?;
-            state.stable = whole.map_err(|what| self.refusals(group).unwritable(&what))?;
-        }
-        let read = |index| self.row_at(adapter.as_ref(), group, index);
-        let given = self.instructions.layout.as_ref();
-        // The store has read the keys by the recorded layout, which the given layout may correct.
-        if adapter.is_none() && given.is_some() {
-            state.hard = self.store.own_hard_state(group).unwrap_or(state.hard);
-        }
-        let samples =
-            if adapter.is_none() && given.is_none() { self.misread_entries()? } else { &[] };
-        let returning = with_lookup(read, |lookup| {
-            described::Returning::beside(samples, state, given, lookup)
-        })?;
-        let Some(mut returning) = returning else { return Ok(None) };
-        let adapted = adapter.as_ref().map(|layout| Adapted {
-            layout,
-            tables: has_tables.then_some(&layout.tables),
-            leaders,
-        });
-        returning.gather((self.instructions.file.as_deref(), group), adapted)?;
-        Ok(Some(returning))
     }
 
     /// The last entries of a few groups, which show that the recorded layout has a wrong field.
@@ -387,7 +389,7 @@ impl<'s> Rollback<'s> {
         }
         let mut shared = SharedEncodings::default();
         for group in self.store.groups()? {
-            let state = self.declared_state(&group)?;
+            let state = self.declared_state(&group, self.store.state(&group)?)?;
             let layout = GroupLayout::in_store(&state, self.store, &group);
             let Some(layout) = layout.filter(GroupLayout::is_protobuf) else { continue };
             let in_file = self.records_in_file(&group, &layout, &state)?;
@@ -398,60 +400,17 @@ impl<'s> Rollback<'s> {
         Ok(self.mark_encodings.get_or_init(|| shared))
     }
 
-    /// The purge mark to write for a group of raft-rs, unless the layout `written_by` has fields for it.
-    /// Refuses a group that has outgrown an opaque record.
-    fn purge_mark(
-        &self,
-        group: &GroupId,
-        layout: &GroupLayout,
-        state: &LogState,
-        written_by: Option<&LogLayout>,
-    ) -> Result<Option<NewRecord>, StoreError> {
-        let in_file = self.records_in_file(group, layout, state)?;
-        let Some(old) = OldRecords::of(layout, state, in_file.as_ref()) else { return Ok(None) };
-        let shared = self.mark_encodings()?;
-        let mark = match written_by {
-            None => old.current_mark(shared).map(|mark| mark.or_else(|| old.documented_mark())),
-            Some(layout) if layout.has_purge_mark() || old.declared_mark().is_none() => Ok(None),
-            Some(_) => old.current_mark(shared),
-        };
-        if !self.is_for_application() {
-            return Ok(mark.unwrap_or_default());
-        }
-        let refusals = self.refusals(group);
-        old.refuse_outgrown().map_err(|what| refusals.unwritable(&what))?;
-        mark.map_err(|what| {
-            let next_step = format!(
-                "{USE_EXPORT_TO}; or pass a layout with the fields of that record to --redb-layout"
-            );
-            refusals.refused(&what, &next_step)
-        })
-    }
-
-    /// The encoding in which an adapter has stored the entries of a group.
-    fn adapter(&self, group: &GroupId) -> Result<Option<GroupLayout>, StoreError> {
-        Ok(GroupLayout::in_store(&self.completed_state(group)?, self.store, group))
-    }
-
-    fn row_at(
-        &self,
-        adapter: Option<&GroupLayout>,
-        group: &GroupId,
-        at: LogIndex,
-    ) -> Result<Option<Entry>, StoreError> {
-        Ok(read_entry(self.store, group, at)?.map(|entry| as_row(adapter, entry)))
-    }
-
-    /// Chooses the layout of a group. `Err` holds the state of a group that has none.
-    fn returning(&self, group: &GroupId) -> Result<Result<Returning, LogState>, StoreError> {
-        let mut state = self.told_state(group)?;
-        let own = GroupLayout::in_store(&state, self.store, group);
+    /// Chooses the named encoding and the tables of a group. `None` if it belongs to no redb schema.
+    fn by_name(&self, log: &GroupLog<'_>) -> Result<Option<Returning>, StoreError> {
+        let group = log.id;
+        let mut state = log.state.clone();
+        let own = log.adapter();
         let wanted = self.tables.schema.as_deref().and_then(schemas::named);
         let wanted = wanted.map(|schema| GroupLayout::new(schema, &[])).filter(|wanted| {
             let has_same_codec = own.as_ref().is_some_and(|own| own.codec() == wanted.codec());
             has_same_codec || (state.schema.is_none() && own.is_none() && wanted.writes_records())
         });
-        let Some(layout) = wanted.clone().or(own.clone()) else { return Ok(Err(state)) };
+        let Some(layout) = wanted.clone().or(own.clone()) else { return Ok(None) };
         let has_tables = layout.schema.known || RedbNote::read(&state.note).layout.is_some();
         let is_own = own.as_ref().is_some_and(|own| own.schema.name() == layout.schema.name());
         // The operator's names win over those that the log records.
@@ -460,7 +419,7 @@ impl<'s> Rollback<'s> {
             .is_some_and(|(own, (logs, records))| self.is_strict && !own.has_names(logs, records));
         if is_own && has_tables && !is_renamed {
             state.schema = Some(layout.schema.name().to_owned());
-            return Ok(Ok(Returning { layout: own.unwrap_or(layout), state }));
+            return Ok(Some(Returning { layout: own.unwrap_or(layout), state }));
         }
         if !is_own && self.is_in_bytes() {
             let what = "raftlog cannot interpret the application's types or keys";
@@ -494,58 +453,32 @@ impl<'s> Rollback<'s> {
             }
         }
         let other_tables = whereabouts(&state);
-        (state.schema, state.note) = (Some(schema), note);
-        other_tables.into_iter().for_each(|known| set_whereabouts(&mut state, known));
+        state.schema = Some(schema);
+        state.note = note;
+        if let Some(known) = other_tables {
+            set_whereabouts(&mut state, known);
+        }
         layout.settle(&mut state);
-        Ok(Ok(Returning { state, layout }))
+        Ok(Some(Returning { state, layout }))
     }
 
-    /// The converter for the entries in `range`. `None` if the group belongs to no redb schema.
-    fn rows(&self, group: &GroupId, range: IndexRange) -> Result<Option<Rows>, StoreError> {
-        let Ok(Returning { state, mut layout }) = self.returning(group)? else { return Ok(None) };
-        if layout.has_foreign_records(&state) {
+    /// The converter for the entries in `range` of a group in a named encoding.
+    fn rows(
+        &self,
+        group: &GroupId,
+        named: &Returning,
+        range: IndexRange,
+    ) -> Result<Rows, StoreError> {
+        let state = &named.state;
+        let mut layout = named.layout.clone();
+        if layout.has_foreign_records(state) {
             layout.opaque = Some(true);
         }
         let read = |index| read_entry(self.store, group, index);
-        let recorded = with_lookup(read, |lookup| layout.leaders(&state, lookup))?;
+        let recorded = with_lookup(read, |lookup| layout.leaders(state, lookup))?;
         let previous = range.first().previous().map(read).transpose()?.flatten();
         let codec = if self.is_in_bytes() { ValueCodec::Raw } else { layout.codec() };
-        Ok(Some(Rows { layout, codec, recorded, previous }))
-    }
-
-    /// The state that a redb reader will find, apart from keys that hold an end of the log.
-    fn program_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        let (refusals, is_outline) = (self.refusals(group), self.instructions.is_outline);
-        if let Some(returning) = self.described(group)? {
-            if let Some(what) = returning.unplaced().filter(|_| self.is_for_application()) {
-                return Err(refusals.unwritable(what));
-            }
-            let adapter = self.adapter(group)?;
-            let read = |index| self.row_at(adapter.as_ref(), group, index);
-            return match with_lookup(read, |lookup| returning.state(lookup))? {
-                Err(_) if is_outline => Ok(returning.outline()),
-                state => state.map_err(|what| refusals.unwritable(&what)),
-            };
-        }
-        let returning = match self.returning(group)? {
-            Ok(returning) => returning,
-            Err(state) => return Ok(state),
-        };
-        let read = |index| read_entry(self.store, group, index);
-        let accepts_keys = self.instructions.accepts_documented_keys;
-        let mark = self.purge_mark(group, &returning.layout, &returning.state, None)?;
-        let state =
-            with_lookup(read, |lookup| returning.state_in_redb(lookup, accepts_keys, mark))?;
-        let state = state.map_err(|what| refusals.unwritable(&what))?;
-        // The schema of one project already implies every key that raftlog knows of that project.
-        let accepts_guesses = accepts_keys && !returning.layout.is_of_one_project();
-        if !accepts_guesses && self.is_for_application() {
-            let shared = self.mark_encodings()?;
-            let guesses = returning.layout.refuse_guesses(&returning.state, &state, shared);
-            guesses.map_err(|(what, next_step)| refusals.refused(&what, &next_step))?;
-        }
-        let state = returning.with_new_tables(state);
-        Ok(if self.is_in_bytes() { returning.in_bytes(state) } else { state })
+        Ok(Rows { layout, codec, recorded, previous })
     }
 }
 
@@ -588,30 +521,30 @@ impl LogSource for Rollback<'_> {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
-        let mut state = self.program_state(group)?;
-        match ends::refresh((self, group), &mut state, &[]) {
-            Err(stale) if self.is_strict && !self.instructions.is_outline => {
-                Err(stale.refusal(&self.refusals(group).dir))
-            }
-            _ => Ok(state),
-        }
+        let plan = self.plan(group)?;
+        self.refuse_obstacles(group, &plan)?;
+        Ok(plan.state.clone())
     }
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
-        let (refusals, is_strict) = (self.refusals(group), self.is_strict);
-        if let Some(returning) = self.described(group)? {
-            let (mut convert, adapter) = (returning.converter(), self.adapter(group)?);
-            return Ok(Box::new(self.store.entries(group, range)?.map(move |located| {
-                let located = located?;
-                match convert(&as_row(adapter.as_ref(), located.entry.clone())) {
-                    Ok(entry) => Ok(Located { entry, ..located }),
-                    Err(what) if is_strict => Err(refusals.unwritable(&what)),
-                    Err(_) => Ok(located),
-                }
-            })));
-        }
-        let Some(mut rows) = self.rows(group, range)? else {
-            return self.store.entries(group, range);
+        let refusals = self.refusals(group);
+        let is_strict = self.is_strict;
+        let plan = self.plan(group)?;
+        let mut rows = match &plan.rows {
+            RowEncoding::Unchanged => return self.store.entries(group, range),
+            RowEncoding::Named(named) => self.rows(group, named, range)?,
+            RowEncoding::ByLayout { description, adapter } => {
+                let mut convert = description.converter();
+                let adapter = adapter.clone();
+                return Ok(Box::new(self.store.entries(group, range)?.map(move |located| {
+                    let located = located?;
+                    match convert(&as_row(adapter.as_deref(), located.entry.clone())) {
+                        Ok(entry) => Ok(Located { entry, ..located }),
+                        Err(what) if is_strict => Err(refusals.unwritable(&what)),
+                        Err(_) => Ok(located),
+                    }
+                })));
+            }
         };
         let read = IndexRange::new(LogIndex(0), range.last()).filter(|_| rows.lacks_leader());
         let entries = self.store.entries(group, read.unwrap_or(range))?;
@@ -624,11 +557,10 @@ impl LogSource for Rollback<'_> {
     }
 
     fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
-        if self.described(group)?.is_some() {
-            return self.entries(group, range).map(batches_of);
-        }
-        let Some(mut rows) = self.rows(group, range)? else {
-            return self.store.batches(group, range);
+        let mut rows = match &self.plan(group)?.rows {
+            RowEncoding::Unchanged => return self.store.batches(group, range),
+            RowEncoding::ByLayout { .. } => return self.entries(group, range).map(batches_of),
+            RowEncoding::Named(named) => self.rows(group, named, range)?,
         };
         if rows.lacks_leader() {
             return self.entries(group, range).map(batches_of);

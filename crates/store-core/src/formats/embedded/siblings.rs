@@ -142,10 +142,12 @@ impl Siblings {
         note.tables_unknown = model.tables_unknown;
         note.files = model.files;
         note.seen = model.seen;
+        note.is_seen_certain = model.is_seen_certain;
         note.purge_mark = model.purge_mark;
         note.opaque_records = model.opaque_records;
         note.snapshot_is_metadata = model.snapshot_is_metadata;
-        note.rollback_gaps = model.rollback_gaps;
+        note.answers = model.answers;
+        note.answered_layout = model.answered_layout;
         note.other_tables = model.other_tables.or(note.other_tables);
         note.split_tables = model.split_tables;
         note.split_was_empty = model.split_was_empty;
@@ -154,7 +156,7 @@ impl Siblings {
 }
 
 /// Whether a group has come from tables in which another group would have a place too.
-pub(super) fn is_model(layout: &GroupLayout, note: &RedbNote) -> bool {
+fn is_model(layout: &GroupLayout, note: &RedbNote) -> bool {
     let logs = &layout.tables.logs;
     let names_groups =
         logs.key == KeyForm::Pair || logs.names.around.is_some() || note.files.is_some();
@@ -163,7 +165,7 @@ pub(super) fn is_model(layout: &GroupLayout, note: &RedbNote) -> bool {
 }
 
 /// The key of `record`, unless it is only assumed.
-pub(super) fn shown_key(layout: &GroupLayout, state: &LogState, record: Record) -> Option<KeyNote> {
+fn shown_key(layout: &GroupLayout, state: &LogState, record: Record) -> Option<KeyNote> {
     if let Some(key) = layout.key_note(record) {
         return Some(key.clone()).filter(|key| !key.assumed && key.name.is_some());
     }

@@ -468,10 +468,6 @@ impl Store for RedbDirectory {
         Ok(all)
     }
 
-    fn is_of_redb_2_in_format_3(&self) -> bool {
-        self.members.values().filter_map(Contents::store).any(Store::is_of_redb_2_in_format_3)
-    }
-
     fn encoding_doubt(&self) -> Option<String> {
         self.members.values().filter_map(Contents::store).find_map(Store::encoding_doubt)
     }

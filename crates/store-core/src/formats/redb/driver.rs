@@ -75,7 +75,7 @@ impl Driver for RedbDriver {
     fn purge_mark(&self, usual: PurgeMark, state: &LogState) -> PurgeMark {
         match usual {
             PurgeMark::Enough if unread::may_have_purge_mark(state) => PurgeMark::Elsewhere,
-            PurgeMark::Enough if !state.stable.is_empty() => PurgeMark::Needed,
+            PurgeMark::Enough if !state.stable.is_empty() => PurgeMark::NeededOrDerived,
             usual => usual,
         }
     }
@@ -119,7 +119,11 @@ impl Driver for RedbDriver {
             return Ok(Box::new(store));
         }
         let lock = lock(opening, opening.store)?;
-        let mut store = RedbStore::open(fs, opening.store, given, lock)?;
+        let mut store = if opening.options.whole_rows {
+            RedbStore::open_with_whole_rows(fs, opening.store, given, lock)?
+        } else {
+            RedbStore::open(fs, opening.store, given, lock)?
+        };
         if is_only_group(opening) {
             store.set_beside(take_unrelated_files(opening)?);
         }
@@ -148,6 +152,7 @@ impl Driver for RedbDriver {
             (Some(RedbFormat::V2), _) => {
                 "file format 2: for applications on redb 2; redb 3 and newer refuse it"
             }
+            (Some(RedbFormat::V3OfRedb2), _) => "file format 3 as redb 2.6 writes it",
             _ => "file format 3: needs redb 3.0 or newer; redb 2 panics on it",
         };
         let mut notes = vec![format.to_owned()];

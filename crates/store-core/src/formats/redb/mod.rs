@@ -31,6 +31,7 @@ pub mod other_tables;
 mod page;
 mod page_reader;
 mod read;
+mod release;
 mod salvage;
 mod scan;
 mod schema;

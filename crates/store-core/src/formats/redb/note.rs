@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, RedbFormat};
-use crate::formats::embedded::{MarkExample, NodeRecord, PurgedMembership, RedbPlace, RollbackGap};
-use crate::formats::redb::described::{Obstacle, RecordedLayout};
+use crate::formats::embedded::{
+    MarkExample, NamedKey, NodeRecord, PurgedMembership, Record, RedbPlace,
+};
+use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
 use crate::formats::redb::other_tables::Whereabouts;
@@ -25,6 +27,9 @@ pub struct RedbNote {
     pub layout: Option<Layout>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     redb_format: Option<u8>,
+    /// Whether redb 2.6 has written the file in format 3.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_of_redb_2: bool,
     /// Names of the files, if each group has its own file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<Names>,
@@ -78,28 +83,31 @@ pub struct RedbNote {
     /// Whether the application has stored only the metadata of its snapshot.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub snapshot_is_metadata: bool,
-    /// What the conversion has predicted for the rollback. Release 0.8.0 gave it only to the first group.
+    /// What the user has declared about the keys, at the conversion or later.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub answers: Vec<NamedKey>,
+    /// The text of the layout file that the user has given after the conversion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rollback_gaps: Option<Vec<RollbackGap>>,
+    pub answered_layout: Option<String>,
     /// Which records may be left over from redb. `None` if the conversion has not recorded that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leftovers: Option<Leftovers>,
     /// The tables and records that the log had when it left redb.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seen: Vec<RedbPlace>,
+    /// Whether `seen` is certain to have the keys of the file. An import by release 0.9.0 has put the
+    /// application's declarations there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_seen_certain: bool,
     /// The form of the purge marks of raft-rs, which outlasts the groups that have shown it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub purge_mark: Option<MarkExample>,
     /// Whether [`RedbNote::has_shown_commit`] holds for another group of the same store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sibling_has_shown_commit: bool,
-    /// During a rollback: the purge mark, term and commit index of the FastLog. They are noted because
-    /// a reader of the redb file may not find them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub in_fastlog: Option<InFastLog>,
-    /// During a rollback: what the program would miss.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub obstacles: Vec<Obstacle>,
+    /// Whether [`RedbNote::was_purged_without_mark`] holds for any group of the same store.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sibling_has_no_mark: bool,
     /// Keys that the operator has declared to say nothing about the log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unrelated: Vec<String>,
@@ -122,24 +130,6 @@ pub struct RedbNote {
     /// Only the adapter for openraft writes this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub purged_membership: Option<PurgedMembership>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InFastLog {
-    /// The last index that a purge or a snapshot has removed.
-    pub purged: Option<u64>,
-    pub term: Option<u64>,
-    pub commit: Option<u64>,
-}
-
-impl InFastLog {
-    pub fn of(state: &LogState) -> InFastLog {
-        InFastLog {
-            purged: state.compacted.or(state.snapshot_id()).map(|id| id.index.0),
-            term: state.hard.term.map(|term| term.0),
-            commit: state.hard.commit.map(|index| index.0),
-        }
-    }
 }
 
 /// How a program stores one of its records.
@@ -199,6 +189,7 @@ impl RedbNote {
         self.split_was_empty = false;
         self.node_id = None;
         self.seen.clear();
+        self.is_seen_certain = false;
         self.imported_groups = None;
         self.node = None;
         self.source_end = None;
@@ -238,12 +229,12 @@ impl RedbNote {
             left_snapshot: other.left_snapshot,
             opaque_records: other.opaque_records,
             snapshot_is_metadata: other.snapshot_is_metadata,
-            rollback_gaps: other.rollback_gaps,
+            answers: other.answers,
+            answered_layout: other.answered_layout,
             leftovers: other.leftovers,
             purge_mark: other.purge_mark,
             sibling_has_shown_commit: other.sibling_has_shown_commit,
-            in_fastlog: other.in_fastlog,
-            obstacles: other.obstacles,
+            sibling_has_no_mark: other.sibling_has_no_mark,
             unrelated: other.unrelated,
             ..self
         }
@@ -258,6 +249,34 @@ impl RedbNote {
     /// [`shows_commit`] for the store as the log left it.
     pub fn has_shown_commit(&self) -> bool {
         self.sibling_has_shown_commit || shows_commit(self.left_with.map(|(_, last)| last))
+    }
+
+    /// Whether the old file or the user has shown that the application stores no commit index.
+    pub fn stores_no_commit(&self) -> bool {
+        self.has_shown_commit() || self.answers.iter().any(|key| key.denies(Record::Committed))
+    }
+
+    /// Whether the log left redb purged, although no record said so.
+    pub fn was_purged_without_mark(&self) -> bool {
+        let marks = [Record::Purged, Record::Snapshot].map(Record::role);
+        let has_mark = self.left_snapshot.is_some()
+            || !self.split_snapshots.is_empty()
+            || self.seen.iter().any(|place| marks.contains(&place.role.as_str()));
+        !has_mark && self.left_with.is_some_and(|(first, _)| first > 1)
+    }
+
+    /// Whether the old file or the user has shown that the application stores no purge mark.
+    pub fn stores_no_purge_mark(&self) -> bool {
+        self.sibling_has_no_mark || self.answers.iter().any(|key| key.denies(Record::Purged))
+    }
+
+    /// Whether the old file may have had rows that are not in the FastLog.
+    pub fn may_have_had_other_rows(&self) -> bool {
+        match self.other_tables {
+            None | Some(Whereabouts::NoneExisted) => false,
+            Some(Whereabouts::LeftBehind) => true,
+            Some(Whereabouts::SplitOff) => !self.split_was_empty,
+        }
     }
 
     /// Whether the note describes a redb file that raftlog has read. A new group may have it from another.
@@ -279,17 +298,17 @@ impl RedbNote {
     /// Returns the note with `format` as its file format. The format is recorded only if it differs
     /// from that of the schema.
     pub fn with_format(self, schema: &Schema, format: RedbFormat) -> RedbNote {
-        let redb_format = if format == schema.redb_format { None } else { Some(format.number()) };
-        RedbNote { redb_format, ..self }
+        let redb_format = Some(format.number()).filter(|it| *it != schema.redb_format.number());
+        RedbNote { redb_format, is_of_redb_2: format == RedbFormat::V3OfRedb2, ..self }
     }
 
     /// The note of the same log in a file of `format`. `None` if its rows would have other bytes there.
     pub fn in_format(&self, schema: &Schema, format: RedbFormat) -> Option<RedbNote> {
         let mut note = self.clone().with_format(schema, format);
-        if format != self.format(schema)
+        if format.is_of_redb_2() != self.format(schema).is_of_redb_2()
             && let Some(description) = note.described.take()
         {
-            note.described = Some(description.in_release(format == RedbFormat::V2)?);
+            note.described = Some(description.in_release(format.is_of_redb_2())?);
         }
         Some(note)
     }
@@ -358,6 +377,9 @@ impl RedbNote {
 
     /// The log's original file format.
     pub fn format(&self, schema: &Schema) -> RedbFormat {
+        if self.is_of_redb_2 {
+            return RedbFormat::V3OfRedb2;
+        }
         self.redb_format.and_then(RedbFormat::of_number).unwrap_or(schema.redb_format)
     }
 }

@@ -8,6 +8,7 @@
 //! file into the next.
 
 mod applied;
+pub(crate) mod derived;
 pub(crate) mod ends;
 mod file;
 mod first_keys;
@@ -52,7 +53,7 @@ pub(crate) use {
     applied::{AppliedKeys, Row, rows_of_small_tables},
     file::RedbFile,
     keys::{is_key_of_raftlog, is_vote_key, origin_of, record_ends},
-    log_marks::names_purge_mark,
+    log_marks::{is_of_removed_log, names_purge_mark},
     split::has_only_tables_of,
 };
 

@@ -257,10 +257,6 @@ impl Store for RedbStore {
         Ok(Space { file_bytes, live_bytes: used.min(file_bytes), free_bytes })
     }
 
-    fn is_of_redb_2_in_format_3(&self) -> bool {
-        self.commit.version == 3 && self.header.geometry.region_header_pages > 0
-    }
-
     fn encoding_doubt(&self) -> Option<String> {
         match &self.log {
             Log::Named(assigned, _) => assigned.encoding_doubt(),
@@ -274,12 +270,14 @@ impl Store for RedbStore {
 
     fn printed_layout(&self) -> Result<Option<PrintedLayout>, StoreError> {
         let pages = &self.pages;
+        let format = self.file_layout().format;
         match &self.log {
-            Log::Described(log) => log.printed(pages, self.file_layout().format).map(Some),
+            Log::Described(log) => log.printed(pages, format, None).map(Some),
             Log::Named(assigned, _) => {
                 let found =
                     described::DescribedLog::find(pages, &self.tables, &Hint::of(assigned))?;
-                found.map(|log| log.printed(pages, self.file_layout().format)).transpose()
+                let codec = assigned.look_alike.is_none().then_some(assigned.schema.codec);
+                found.map(|log| log.printed(pages, format, codec)).transpose()
             }
         }
     }

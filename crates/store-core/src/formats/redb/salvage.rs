@@ -51,6 +51,7 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::IntactTables;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::read::FileLayout;
+use crate::formats::redb::release::format_of;
 use crate::formats::redb::salvage::commits::FoundTables;
 use crate::formats::redb::salvage::old_pages::purged_index_below;
 use crate::formats::redb::salvage::reachable::{LeafRun, foreign_checksums, read_run, runs_of_log};
@@ -195,7 +196,8 @@ impl RedbSalvage {
             is_shared && tables.record_tables.is_empty()
         });
         let version = RedbFormat::of_number(newest.version).unwrap_or_default();
-        let layout = found.assigned.file_layout(version);
+        let tables = Vec::from_iter(found.newest.tables().chain(&found.newest.others).cloned());
+        let layout = found.assigned.file_layout(format_of(&pages, newest, &tables)?);
         let foreign_checksums = foreign_checksums(&pages, &found.newest)?;
         let map_style = MapStyle::of(&pages, &found.newest)?;
         let mut search =

@@ -56,11 +56,11 @@ impl TableTypes {
 impl StoredType {
     /// redb's own type `name`, as a file of this format records it. `None` if raftlog does not know it.
     pub fn built_in(name: &str, format: RedbFormat) -> Option<StoredType> {
-        let parsed = Type::named(name, format == RedbFormat::V2, 0);
+        let parsed = Type::named(name, format.is_of_redb_2(), 0);
         let (class, name, width) = (TypeName::INTERNAL, name.to_owned(), parsed.width());
         let is_known =
             !is_unknown(&parsed) && !matches!(&parsed, Type::Tuple(it) if it.ends_unknown());
-        StoredType { class, name, width }.in_release(format == RedbFormat::V2).filter(|_| is_known)
+        StoredType { class, name, width }.in_release(format.is_of_redb_2()).filter(|_| is_known)
     }
 
     /// `None` for a class that redb never records.

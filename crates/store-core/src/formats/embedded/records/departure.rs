@@ -1,7 +1,6 @@
 //! Prepares the state of a group whose log leaves redb.
 
 use crate::api::{LogSource, StoreError};
-use crate::codec::ValueCodec;
 use crate::formats::embedded::rows::entry_at;
 use crate::formats::embedded::{GroupLayout, Marks, Record, RedbPlace, RustLibrary};
 use crate::formats::redb::described::RecordedLayout;
@@ -46,6 +45,7 @@ pub fn record_departure(
     let mut note = RedbNote::read(&state.note);
     note.left_terms = last.zip(state.hard.term).map(|(last, term)| (last.term.0, term.0));
     note.seen = RedbPlace::all_of(state);
+    note.is_seen_certain = true;
     let snapshot_by_layout =
         note.described.as_ref().and_then(|layout| layout.snapshot_index(&state.stable));
     note.left_snapshot = state.snapshot_id().map(|id| id.index.0).or(snapshot_by_layout);
@@ -77,6 +77,5 @@ fn last_log_id(
 
 /// Whether the program may also store the first or last index of its log in other rows of its redb file.
 fn may_repeat_ends(state: &LogState) -> bool {
-    GroupLayout::of(state).is_some_and(|layout| layout.codec() != ValueCodec::RaftLog)
-        || RecordedLayout::of(state).is_some()
+    GroupLayout::of(state).is_some() || RecordedLayout::of(state).is_some()
 }

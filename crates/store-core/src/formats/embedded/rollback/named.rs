@@ -3,11 +3,12 @@
 use crate::codec::{ValueCodec, stable_to_store, stable_value};
 use crate::formats::embedded::guesses::SNAPSHOT_METADATA;
 use crate::formats::embedded::keys::not_reproduced;
+use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::records::{Lookup, current_candidate};
 use crate::formats::embedded::rollback::old_records::NewRecord;
-use crate::formats::embedded::{GroupLayout, Record, RestartVote};
-use crate::formats::redb::described::{self, Obstacle, with_number};
-use crate::formats::redb::note::{InFastLog, KeyNote, RedbNote};
+use crate::formats::embedded::{GroupLayout, Obstacle, Omission, Record, RestartVote};
+use crate::formats::redb::described::{self, with_number};
+use crate::formats::redb::note::{KeyNote, RedbNote};
 use crate::formats::redb::{interpret, schemas};
 use raftlog_model::{
     ByteOrder, Candidate, HardState, LogIndex, LogState, SharedBytes, StableMap, StableValue, Term,
@@ -61,27 +62,32 @@ impl GroupLayout {
 }
 
 impl Returning {
-    /// The state that a redb reader will find, or why there is none.
+    /// The state that a redb reader will find, or why there is none. Without `shown_marks`, a record may get
+    /// its documented key.
     pub(super) fn state_in_redb(
         &self,
         lookup: Lookup<'_>,
         accepts_keys: bool,
         purge_mark: Option<NewRecord>,
+        shown_marks: Option<&SharedEncodings>,
+        obstacles: &mut Vec<Obstacle>,
     ) -> Result<LogState, String> {
         let Returning { state, layout } = self;
         let codec = layout.codec();
-        if codec == ValueCodec::RaftLog {
-            return Ok(with_hashicorp_keys(state.clone()));
+        if layout.is_of_hashicorp() {
+            let mut written = with_hashicorp_keys(state.clone());
+            obstacles.extend(GroupLayout::leave_out_marks_of_hashicorp(&mut written));
+            return Ok(written);
         }
-        let (mut stable, mut note) =
-            (layout.whole_records(state, lookup)?, RedbNote::read(&state.note));
-        note.in_fastlog = Some(InFastLog::of(state));
+        let mut stable = layout.whole_records(state, lookup)?;
+        let mut note = RedbNote::read(&state.note);
         self.compare(&stable)?;
-        if let Err(why) = self.finish_commit(&mut stable, accepts_keys) {
-            // A leader of openraft would otherwise resume, and answer reads at the old commit index.
-            let vote = layout.ungranted_vote(state).map(|vote| StableValue::bytes(&vote));
-            stable.extend(vote.map(|vote| (layout.key(state, Record::Vote), vote)));
-            note.obstacles.push(Obstacle::OldCommit(why));
+        let old_commit = self.finish_commit(&mut stable, accepts_keys).err();
+        // A leader of openraft would otherwise resume, and answer reads at the old commit index.
+        if old_commit.is_some()
+            && let Some(vote) = layout.ungranted_vote(state)
+        {
+            stable.insert(layout.key(state, Record::Vote), StableValue::bytes(&vote));
         }
         if let Some(NewRecord { key, value }) = purge_mark {
             // As a key of the log, it replaces the outdated copy in the file of the state machine.
@@ -90,6 +96,10 @@ impl Returning {
             }
             stable.insert(key, value);
         }
+        if let Some(shown) = shown_marks {
+            obstacles.extend(layout.remove_guesses(state, &mut stable, shown));
+        }
+        obstacles.extend(old_commit.map(|obstacle| *obstacle));
         let note = note.write();
         let (bounds, schema) = (state.bounds, state.schema.clone());
         let mut found = LogState { stable, bounds, schema, note, ..LogState::default() };
@@ -152,15 +162,16 @@ impl Returning {
 
     /// Leaves the commit index out if its key is a guess, and updates one that is a plain number. The
     /// error says why the program will not find the current one.
-    fn finish_commit(&self, stable: &mut StableMap, accepts_keys: bool) -> Result<(), String> {
+    fn finish_commit(
+        &self,
+        stable: &mut StableMap,
+        accepts_keys: bool,
+    ) -> Result<(), Box<Obstacle>> {
         let Returning { state, layout } = self;
         let key = layout.key(state, Record::Committed);
         if layout.lacks_commit_key(state) && !accepts_keys {
             stable.remove(&key);
-            let flag = layout.flag_for(state, Record::Committed);
-            return Err(format!(
-                "its key is unknown; if the application stores it, specify the key, as in {flag}"
-            ));
+            return Err(Box::new(layout.question_about_key(state, Record::Committed)));
         }
         let commit = state.hard.commit.filter(|it| Some(*it) >= state.compacted.map(|id| id.index));
         let (Some(LogIndex(commit)), Some(old)) = (commit, stable.get(&key)) else { return Ok(()) };
@@ -172,7 +183,7 @@ impl Returning {
         };
         if !is_current {
             let new = with_number(&old.bytes, &|old| old < commit, commit);
-            let new = new.ok_or("raftlog cannot write it in the application's type")?;
+            let new = new.ok_or_else(|| Box::new(unwritable_commit()))?;
             stable.insert(key, StableValue::bytes(&new));
         }
         Ok(())
@@ -204,6 +215,14 @@ impl Returning {
         }
         state
     }
+}
+
+fn unwritable_commit() -> Obstacle {
+    let cause = "the application would not find the current commit index: raftlog cannot write it in \
+        the application's type";
+    let remedy = "pass a layout with the fields of that record to --redb-layout. If a leader can send the \
+        commit index again, --allow-loss commit-index is safe too";
+    Obstacle::question(cause, remedy).omitting(Omission::CommitIndex)
 }
 
 /// Writes the HardState into the keys of hashicorp/raft, unless they hold a newer term.

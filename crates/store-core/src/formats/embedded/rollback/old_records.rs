@@ -68,7 +68,7 @@ impl<'r> OldRecords<'r> {
         self.layout.whole_record(self.state, Record::Members).unwrap_or_default()
     }
 
-    pub fn snapshot_index(&self) -> Option<LogIndex> {
+    fn snapshot_index(&self) -> Option<LogIndex> {
         let (id, _) = snapshot(self.layout.whole_record(self.state, Record::Snapshot)?)?;
         Some(id.index)
     }
@@ -182,9 +182,6 @@ impl<'r> OldRecords<'r> {
     pub fn add_marks_to(&self, shared: &mut SharedEncodings) {
         let named = self.boundaries.iter().filter(|record| record.topic == Topic::Purge);
         let declared = self.declared_mark();
-        if let Some(key) = &declared {
-            shared.declare(key);
-        }
         if let Some(example) = &self.note.purge_mark {
             shared.add_example(example);
         }
@@ -280,7 +277,10 @@ impl<'r> OldRecords<'r> {
     }
 
     /// Whether the store has shown that it finds a log that begins after its snapshot without a purge mark.
-    pub fn needs_no_mark(&self) -> bool {
+    fn needs_no_mark(&self) -> bool {
+        if self.note.stores_no_purge_mark() && !self.has(Topic::Purge) {
+            return true;
+        }
         let records_first = self.note.left_snapshot.is_some() && self.has(Topic::First);
         self.state.bounds.is_some() && (records_first || self.note.had_outrun_snapshot())
     }

@@ -81,7 +81,7 @@ impl Rollback<'_> {
         let mut unproven = Vec::new();
         let mut applied_keys = None;
         for group in self.store.groups()? {
-            let state = self.declared_state(&group)?;
+            let state = self.declared_state(&group, self.store.state(&group)?)?;
             let spare = self.spare_snapshot(&group, &state)?;
             let Some(index) = spare.and_then(|spare| spare.pending) else { continue };
             if applied_keys.is_none()

@@ -2,7 +2,7 @@
 
 use crate::api::{LogSource, Names, StoreError};
 use crate::formats::embedded::rows::entry_at;
-use crate::formats::embedded::{GroupLayout, Instructions, Rollback};
+use crate::formats::embedded::{GroupLayout, Instructions, Obstacle, Rollback, RollbackRoute};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas;
 use raftlog_model::bytes::{Field, fields};
@@ -15,61 +15,74 @@ impl Rollback<'_> {
     /// # Errors
     /// `Refused`, with the schemas that fit; the store's errors.
     pub fn refuse_unknown_tables(&self, chosen: Option<&GroupId>) -> Result<(), StoreError> {
-        if self.tables.schema.is_some() {
-            return Ok(());
-        }
-        let groups = self.store.groups()?;
-        for group in groups.iter().filter(|group| chosen.is_none_or(|one| one == *group)) {
-            let Ok(state) = self.completed_state(group) else { continue };
-            if self.has_whole_rows_as_commands(group, &state) {
-                let what = "the log was empty at its conversion, so raftlog assumed the entries of \
-                    raft-rs, but the application seems to have appended messages of its own";
-                let next_step = "if each payload is only a command, add --to-redb-schema eraftpb. \
-                    Otherwise the old application could not read the result: stay on FastLog, or let \
-                    the node rejoin with the redb build";
-                return Err(self.refusals(group).refused(what, next_step));
+        for group in self.store.groups()? {
+            if chosen.is_none_or(|one| *one == group)
+                && let Some(Obstacle { cause, remedy, .. }) = self.unknown_tables(&group)
+            {
+                return Err(self.refusal(&group, &cause, &remedy));
             }
-            if let Some(returning) = self.described(group)? {
-                let mut names = [&self.tables.logs, &self.tables.records].into_iter().flatten();
-                let Some(name) = names.find(|name| !returning.has_table(name)) else { continue };
-                let what = format!("its layout has no table {name:?}");
-                let next_step =
-                    "omit the table names, or pass a layout that has these tables to --redb-layout";
-                return Err(self.refusals(group).refused(&what, next_step));
-            }
-            let mut ways =
-                vec!["--redb-layout with the layout of a node that was on redb".to_owned()];
-            match GroupLayout::in_store(&state, self.store, group) {
-                // A log that was converted from another format has no program on redb that could miss it.
-                _ if state.schema.is_some() && !RedbNote::read(&state.note).tables_unknown => {
-                    continue;
-                }
-                None if !self.was_born_on_fastlog(group, &state) => continue,
-                None => ways
-                    .push("--to-redb-schema raft-boltdb for raftlog's default tables".to_owned()),
-                Some(_) if self.names_tables() => continue,
-                Some(layout) => {
-                    let known = schemas::KNOWN.iter().filter(|it| it.codec == layout.codec());
-                    ways.extend(known.map(|schema| {
-                        format!(
-                            "--to-redb-schema {0} if your application is the project {0}",
-                            schema.name()
-                        )
-                    }));
-                    ways.push(
-                        "--redb-logs-table and --redb-conf-table with their names".to_owned(),
-                    );
-                }
-            }
-            let what = "the FastLog does not record the application's redb tables";
-            let mut next_step =
-                format!("specify the tables that the application reads: {}", ways.join(", or "));
-            if GroupLayout::of(&state).is_some() {
-                next_step.insert_str(0, "if the application has used `import_from`, roll back by calling `export_to` in its code. Otherwise ");
-            }
-            return Err(self.refusals(group).refused(what, &next_step));
         }
         Ok(())
+    }
+
+    /// Why the tables of `group` would be a guess.
+    pub(super) fn unknown_tables(&self, group: &GroupId) -> Option<Obstacle> {
+        if self.tables.schema.is_some() {
+            return None;
+        }
+        // The plan reports a state that cannot be read.
+        let state = self.completed_state(group).ok()?;
+        if self.has_whole_rows_as_commands(group, &state) {
+            let what = "the log was empty at its conversion, so raftlog assumed the entries of \
+                    raft-rs, but the application seems to have appended messages of its own";
+            let next_step = "if each payload is only a command, add --to-redb-schema eraftpb. \
+                    Otherwise the old application could not read the result: stay on FastLog, or let \
+                    the node rejoin with the redb build";
+            return Some(Obstacle::question(what, next_step));
+        }
+        if self.has_layout(&state) {
+            let recorded = RedbNote::read(&state.note).described.map(|it| it.layout);
+            let layout = self.instructions.layout.as_ref().or(recorded.as_ref())?;
+            let mut names = [&self.tables.logs, &self.tables.records].into_iter().flatten();
+            let name = names.find(|name| !layout.has_table_named(name))?;
+            let what = format!("its layout has no table {name:?}");
+            let next_step =
+                "omit the table names, or pass a layout that has these tables to --redb-layout";
+            return Some(Obstacle::question(what, next_step));
+        }
+        let mut ways = vec!["--redb-layout with the layout of a node that was on redb".to_owned()];
+        match GroupLayout::in_store(&state, self.store, group) {
+            // A log that was converted from another format has no program on redb that could miss it.
+            _ if state.schema.is_some() && !RedbNote::read(&state.note).tables_unknown => {
+                return None;
+            }
+            None if !self.was_born_on_fastlog(group, &state) => return None,
+            None => {
+                ways.push("--to-redb-schema raft-boltdb for raftlog's default tables".to_owned())
+            }
+            Some(_) if self.names_tables() => return None,
+            Some(layout) => {
+                let known = schemas::KNOWN.iter().filter(|it| it.codec == layout.codec());
+                ways.extend(known.map(|schema| {
+                    format!(
+                        "--to-redb-schema {0} if your application is the project {0}",
+                        schema.name()
+                    )
+                }));
+                ways.push("--redb-logs-table and --redb-conf-table with their names".to_owned());
+            }
+        }
+        let what = "the FastLog does not record the application's redb tables";
+        let answer =
+            format!("specify the tables that the application reads: {}", ways.join(", or "));
+        if GroupLayout::of(&state).is_none() {
+            return Some(Obstacle::question(what, &answer));
+        }
+        let remedy = format!(
+            "if the application has used `import_from`, roll back by calling `export_to` in its code. \
+             Otherwise {answer}"
+        );
+        Some(Obstacle::new(RollbackRoute::Export, what, &remedy))
     }
 
     /// Whether a program without an adapter seems to append whole rows, which the encoding of raft-rs would
@@ -122,7 +135,9 @@ impl Rollback<'_> {
             tables: self.tables.clone(),
             in_bytes,
             mark_encodings: Default::default(),
-            siblings: Default::default(),
+            facts: Default::default(),
+            plans: Default::default(),
+            other_data: Default::default(),
             misread_entries: self.misread_entries.clone(),
             ..*self
         };

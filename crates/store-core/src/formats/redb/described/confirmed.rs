@@ -38,6 +38,13 @@ impl ConfirmedLayout {
         let group = store.groups().ok()?.into_iter().next()?;
         let state = store.state(&group).ok()?;
         let recorded = RedbNote::read(&state.note).described;
+        let has_guess = match &supplied {
+            Some(layout) => layout.has_guessed_fields(),
+            None => recorded.as_ref().is_some_and(RecordedLayout::reads_by_guess),
+        };
+        if has_guess {
+            return None;
+        }
         let mut layout = supplied.clone().or(recorded.map(|recorded| recorded.layout))?;
         if is_fastlog {
             // Later writes may have added records, or have shown which of two fields is the term.

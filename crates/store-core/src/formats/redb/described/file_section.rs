@@ -17,6 +17,9 @@ const WIDTH: &str = ", width ";
 #[serde(deny_unknown_fields)]
 pub struct FileSection {
     format: u8,
+    /// Whether redb 2.6 has written format 3.
+    #[serde(default)]
+    redb_2: bool,
     /// `KEY -> VALUE` for each table.
     #[serde(default)]
     types: BTreeMap<String, String>,
@@ -50,6 +53,7 @@ impl FileSection {
         };
         FileSection {
             format: format.number(),
+            redb_2: format == RedbFormat::V3OfRedb2,
             types: types.iter().map(line).collect(),
             incomplete,
             no_commit,
@@ -57,6 +61,9 @@ impl FileSection {
     }
 
     pub(super) fn format(&self) -> Result<RedbFormat, String> {
+        if self.redb_2 && self.format == RedbFormat::V3.number() {
+            return Ok(RedbFormat::V3OfRedb2);
+        }
         RedbFormat::of_number(self.format)
             .ok_or_else(|| format!("expected 2 or 3 as the file format, found {}", self.format))
     }
@@ -97,6 +104,9 @@ impl FileSection {
     /// The lines of the section after its heading. `quoted` makes a string of TOML.
     pub(super) fn lines(&self, quoted: &dyn Fn(&str) -> String) -> Vec<String> {
         let mut lines = vec![format!("format = {}", self.format)];
+        if self.redb_2 {
+            lines.push("redb_2 = true".to_owned());
+        }
         let line = |(table, types): (&String, &String)| {
             format!("types.{} = {}", quoted(table), quoted(types))
         };

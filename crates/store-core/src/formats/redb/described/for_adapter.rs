@@ -8,7 +8,9 @@ use crate::api::{Names, RedbFormat};
 use crate::codec::raft_protobuf::snapshot;
 use crate::codec::{LeaderIdForm, ValueCodec};
 use crate::formats::embedded::raft_rs::{STORED_WHOLE, is_only_metadata, is_opaque};
-use crate::formats::embedded::{GroupLayout, Record as AdapterRecord, RedbPlace, RustLibrary};
+use crate::formats::embedded::{
+    GroupLayout, Obstacle, Record as AdapterRecord, RedbPlace, RustLibrary,
+};
 use crate::formats::redb::described::field::{Field, Step, Value};
 use crate::formats::redb::described::key::{GROUP, KeyPattern};
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
@@ -47,7 +49,7 @@ fn pattern_of(names: &Names) -> String {
 pub(super) struct Taken {
     pub has_whole_vote: bool,
     /// Why the ConfState or the snapshot of raft-rs would be lost.
-    pub unplaced: Option<String>,
+    pub unplaced: Option<Obstacle>,
 }
 
 impl RecordedLayout {
@@ -98,6 +100,20 @@ impl RecordedLayout {
         Some(LogState { stable, schema, note: note.write(), ..state.clone() })
     }
 
+    /// Where the layout has a field for the record `own` of an adapter.
+    pub(in crate::formats) fn places_of(&self, own: AdapterRecord) -> Vec<RedbPlace> {
+        let has_field =
+            |record: &&Record| record.fields.keys().any(|it| Some(it.family()) == role_of(own));
+        let records = self.layout.records.iter().filter(has_field);
+        records.map(|record| place_of(record, own.role())).collect()
+    }
+
+    /// Whether the layout can read a field of the record `own`.
+    pub(in crate::formats) fn has_known_field(&self, own: AdapterRecord) -> bool {
+        let mut fields = self.layout.records.iter().flat_map(|record| &record.fields);
+        fields.any(|(role, field)| Some(role.family()) == role_of(own) && !field.is_unknown())
+    }
+
     /// See [`RedbPlace::all_of`]. Roles have the names that an adapter gives them.
     pub(in crate::formats) fn places(&self, stable: &StableMap) -> Vec<RedbPlace> {
         let (records, mut places) = (Records { description: self, stable }, Vec::new());
@@ -132,22 +148,9 @@ impl RecordedLayout {
                     AdapterRecord::named(&record.key).or(of_raft_rs).map(AdapterRecord::role),
                 );
             }
-            places.extend(roles.into_iter().map(|role| RedbPlace {
-                table: record.table.replace(GROUP, "{}"),
-                key: Some(record.key.trim_start_matches("{group},").to_owned()),
-                role: role.to_owned(),
-                form: None,
-            }));
+            places.extend(roles.into_iter().map(|role| place_of(record, role)));
         }
         places
-    }
-
-    /// Whether `layout` has a place for a purge mark or a snapshot.
-    pub(in crate::formats) fn describes_compaction(layout: LogLayout) -> bool {
-        layout.has_purge_mark()
-            || RecordedLayout::new(layout, BTreeMap::new())
-                .record_for(AdapterRecord::Snapshot)
-                .is_some()
     }
 
     /// Whether `layout` has a place for a purge mark, and none for a snapshot.
@@ -225,6 +228,23 @@ impl RecordedLayout {
         }
     }
 
+    /// Why the record `own` of raft-rs, which the adapter has stored under `key`, has no row.
+    fn obstacle_to_placing(&self, own: AdapterRecord, key: &[u8]) -> Obstacle {
+        if let Some(record) = self.record_for(own) {
+            let words = record.words();
+            return Obstacle::unwritable(format!(
+                "raftlog cannot write the {words} in the application's encoding"
+            ));
+        }
+        let cause = format!("the layout has no [[record]] for the key \"{}\"", key.escape_ascii());
+        let answer = format!(
+            "look up its table and its key in the application's source, and add --redb-key \
+             {}=TABLE/KEY, if the record is in protobuf",
+            own.role()
+        );
+        Obstacle { record: Some(own), ..Obstacle::question(cause, &answer) }
+    }
+
     /// Moves the keys of an adapter's group to their records. `state` has the records whole, and
     /// `tables` are those of its named schema.
     pub(super) fn take_records(
@@ -289,16 +309,8 @@ impl RecordedLayout {
             };
             let Some(target) = target else {
                 if is_of_raft_rs && note.unrelated.iter().all(|name| name.as_bytes() != key) {
-                    taken.unplaced = Some(match self.record_for(own) {
-                        Some(record) => format!(
-                            "raftlog cannot write the {} in the application's encoding",
-                            record.words()
-                        ),
-                        None => format!(
-                            "the layout has no [[record]] for the key \"{}\"",
-                            key.escape_ascii()
-                        ),
-                    });
+                    taken.unplaced = Some(self.obstacle_to_placing(own, &key));
+                    continue;
                 }
                 // The numbers of the other records are also in the fields of the state.
                 if matches!(own, AdapterRecord::Members | AdapterRecord::Snapshot) {
@@ -424,5 +436,14 @@ impl RecordedLayout {
         let key = keys.find(|key| self.layout.record(key).is_some() || self.add_record(key))?;
         self.leave_unread(&key, own);
         Some(key)
+    }
+}
+
+fn place_of(record: &Record, role: &str) -> RedbPlace {
+    RedbPlace {
+        table: record.table.replace(GROUP, "{}"),
+        key: Some(record.key.trim_start_matches("{group},").to_owned()),
+        role: role.to_owned(),
+        form: None,
     }
 }

@@ -10,6 +10,8 @@ use crate::api::{PrintedLayout, RedbSchema};
 use crate::codec::ValueCodec;
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::file_section::FileSection;
+use crate::formats::redb::described::guesses::Guesses;
+use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::reading::{Given, print};
 
 /// Each row of a table is compared with each record, so their number needs a limit.
@@ -24,6 +26,9 @@ pub struct LogLayout {
     /// Earlier releases refuse a layout with this section, so a FastLog does not record it here.
     #[serde(default, skip_serializing)]
     pub(super) file: Option<FileSection>,
+    /// The same holds for this section.
+    #[serde(default, skip_serializing)]
+    pub(super) guessed: Guesses,
     pub(in crate::formats) log: Log,
     #[serde(default, rename = "record")]
     pub(in crate::formats) records: Vec<Record>,
@@ -206,7 +211,12 @@ impl Record {
 
     /// The stable key under which other formats keep this record.
     pub fn stable_key(&self) -> Vec<u8> {
-        format!("{}/{}", self.table, self.key).into_bytes()
+        self.name().into_bytes()
+    }
+
+    /// The stable key as text.
+    pub(super) fn name(&self) -> String {
+        format!("{}/{}", self.table, self.key)
     }
 
     /// Whether the record stays with the log when the state machine gets a file of its own.
@@ -280,8 +290,8 @@ impl LogLayout {
     #[doc(hidden)]
     pub fn keys_of(section: &str) -> Vec<&'static str> {
         match section {
-            "" => vec!["version", "file", "log", "record"],
-            "file" => vec!["format", "types", "incomplete", "no_commit"],
+            "" => vec!["version", "guessed", "file", "log", "record"],
+            "file" => vec!["format", "redb_2", "types", "incomplete", "no_commit"],
             "log" => vec!["table", "key", "term", "index", "leader", "codec"],
             "record" => [&["table", "key"], Role::NAMES].concat(),
             _ => Vec::new(),
@@ -340,6 +350,11 @@ impl LogLayout {
         self.log.table == name || self.records.iter().any(|record| record.table == name)
     }
 
+    /// Like [`LogLayout::has_table`], for a name in which `{}` stands for the group.
+    pub(in crate::formats) fn has_table_named(&self, name: &str) -> bool {
+        self.has_table(&name.replacen("{}", GROUP, 1))
+    }
+
     pub(in crate::formats) fn has_purge_mark(&self) -> bool {
         self.has(Role::Purged)
     }
@@ -360,12 +375,20 @@ impl LogLayout {
         let shown = |field: &Option<Field>| field.as_ref().map(Field::to_string);
         let mut text = String::new();
         add_section(&mut text, head, &format!("version = {}", self.version), std::iter::empty());
+        let quoted = |name: &str| format!("\"{}\"", escaped(name, true));
+        if !self.guessed.is_empty() {
+            let comment = [
+                "No command writes by a guess, so delete each line that the application's source confirms,".to_owned(),
+                "and otherwise correct its field below.".to_owned(),
+            ];
+            add_section(&mut text, &comment, "[guessed]", std::iter::empty());
+            self.guessed.lines(&quoted).iter().for_each(|line| _ = writeln!(text, "{line}"));
+        }
         if let Some(file) = &self.file {
             let comment =
                 ["Rollback needs this section for a node that was never on redb.".to_owned()];
             add_section(&mut text, &comment, "[file]", std::iter::empty());
-            let lines = file.lines(&|name| format!("\"{}\"", escaped(name, true)));
-            lines.iter().for_each(|line| _ = writeln!(text, "{line}"));
+            file.lines(&quoted).iter().for_each(|line| _ = writeln!(text, "{line}"));
         }
         let values = [
             ("table", Some(table.clone())),

@@ -4,6 +4,8 @@ mod groups;
 mod missed_entries;
 
 use crate::api::{Entries, Located, PrintedLayout, RedbFormat, StoreError, Unread};
+use crate::codec::ValueCodec;
+use crate::codec::openraft::Encoding;
 use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::find::{
     Hint, Lacks, find, place_of_purge_mark, places_of_vote, unlisted_records,
@@ -47,10 +49,14 @@ impl DescribedLog {
         let Some(reading) = find(pages, tables, hint)? else { return Ok(None) };
         let log = DescribedLog::open(pages, tables, reading)?;
         // What one group has shown may not fit the next. The user need not mend that.
-        match log.reading.without_misfit_marks() {
-            Some(reading) => DescribedLog::open(pages, tables, reading).map(Some),
-            None => Ok(Some(log)),
-        }
+        let mut log = match log.reading.without_misfit_marks() {
+            Some(reading) => DescribedLog::open(pages, tables, reading)?,
+            None => log,
+        };
+        let last = |group: &Group| Some(group.rows.as_ref()?.span.range.last().0);
+        let groups = Vec::from_iter(log.found.groups.values().map(|it| (&it.stable, last(it))));
+        log.description.doubt_commit(&groups);
+        Ok(Some(log))
     }
 
     /// Finds the groups and the records that `reading` names among `tables`, and holds the layout
@@ -323,8 +329,13 @@ impl DescribedLog {
         TableRoles::known(self.found.own.iter().map(role).collect())
     }
 
-    /// The layout file. Every row is read for it.
-    pub fn printed(&self, pages: &Pages, format: RedbFormat) -> Result<PrintedLayout, StoreError> {
+    /// The layout file. Every row is read for it. `codec` is the application's, if that is certain.
+    pub fn printed(
+        &self,
+        pages: &Pages,
+        format: RedbFormat,
+        codec: Option<ValueCodec>,
+    ) -> Result<PrintedLayout, StoreError> {
         let mut doubts: Vec<String> =
             self.reading.doubts.iter().map(|it| it.words.clone()).collect();
         let (layout, mut count, mut terms) = (&self.reading.layout, 0u64, None::<(Term, Term)>);
@@ -363,7 +374,7 @@ impl DescribedLog {
                     .to_owned(),
             );
         }
-        doubts.extend(self.reading.guessed_fields.iter().cloned());
+        doubts.extend(self.reading.guessed_fields.iter().map(|doubt| doubt.words.clone()));
         if !self.places_of_vote.is_empty() {
             let places = self.unread().places_words();
             doubts.push(format!(
@@ -391,9 +402,31 @@ impl DescribedLog {
             .values()
             .filter_map(|it| Some(it.rows.as_ref()?.span.range.last().0))
             .max();
-        doubts.extend(whole.doubt_about_varints(last, groups.clone().map(|group| &group.stable)));
-        let layout = whole.with_file_section((format, last), groups.map(|group| &group.stable));
-        Ok(print(&layout, &self.reading.plausible(breaks_rules), doubts, &evidence))
+        let stables = groups.map(|group| &group.stable);
+        let mut printed = whole.with_file_section((format, last), stables.clone());
+        let mut plausible = self.reading.plausible(breaks_rules);
+        if let Some(codec @ ValueCodec::Openraft(Encoding::Bincode2, _)) = codec {
+            for layout in [&mut printed, &mut plausible] {
+                *layout = layout.in_bincode();
+                layout.log.codec = Some(codec.as_str().to_owned());
+            }
+        }
+        if !self.reading.is_given {
+            let all = self.reading.doubts.iter().chain(&self.reading.guessed_fields);
+            for doubt in all.filter(|doubt| doubt.is_guess) {
+                printed.guessed.add_subject(&plausible, &doubt.subject);
+            }
+            if let Some(doubt) =
+                whole.doubt_about_varints(last, stables).filter(|_| codec.is_none())
+            {
+                printed.guessed.add_varints(&plausible);
+                doubts.push(doubt);
+            }
+            // A record whose vote is in doubt has a role, although the description lacks it.
+            let guessed = self.description.guessed.clone();
+            doubts.extend(RecordedLayout { guessed, ..whole }.mark_guesses_in(&mut printed));
+        }
+        Ok(print(&printed, &plausible, doubts, &evidence))
     }
 
     /// The bytes of a record in the first group that has it, and what is read in them.

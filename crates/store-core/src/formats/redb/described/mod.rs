@@ -15,6 +15,7 @@ mod file_section;
 mod find;
 mod fit;
 mod for_adapter;
+mod guesses;
 mod key;
 mod layout;
 mod log;
@@ -38,7 +39,6 @@ pub use layout::{LayoutPart, VALUE_CHARS_MAX, shortened};
 #[doc(hidden)]
 pub use newest_vote::settle_vote;
 pub use recorded::{RecordedLayout, SCHEMA_NAME};
-pub use rollback::{Obstacle, obstacles};
 
 pub(super) use {
     confirmed::without_recorded_layout,

@@ -33,7 +33,11 @@ impl<'b> Part<'b> {
             matches!(syntax.node(row), Some((Node::Map(_) | Node::List(_), _)))
                 && syntax.len(row) == Some(row.len())
         };
-        let syntax = Syntax::ALL.into_iter().filter(|_| row.len() <= BYTES_MAX).find(is_tree);
+        // A few bytes of a plain number may also be a list in msgpack or CBOR.
+        let fills_row =
+            |field: &&Field| !field.is_named() && field.extent(row) == Some(0..row.len());
+        let may_be_tree = row.len() <= BYTES_MAX && !fields.iter().any(fills_row);
+        let syntax = Syntax::ALL.into_iter().filter(|_| may_be_tree).find(is_tree);
         if let Some(syntax) = syntax {
             let mut parts = Vec::new();
             add_members(syntax, row, &mut Vec::new(), &mut parts);
@@ -62,6 +66,11 @@ impl<'b> Part<'b> {
     /// Whether this can be an index, a term or a log id, or may become one.
     pub fn may_be_number(&self) -> bool {
         !matches!(self.content, Content::True | Content::Other)
+    }
+
+    /// Whether this is a member with a name, and a number.
+    pub fn is_named_number(&self) -> bool {
+        !self.path.is_empty() && matches!(self.content, Content::Number(_))
     }
 
     /// Whether this part of `row` looks like the flag `committed` in a vote of openraft, and is set.

@@ -86,9 +86,11 @@ pub struct Reading {
     pub doubts: Vec<Doubt>,
     /// Other fields that hold the term in all rows so far.
     pub look_alikes: Vec<Field>,
-    /// Why a purge mark, or the order of two equal numbers, is a guess, one line each. The printed layout
-    /// shows them. They stop no conversion, because the rows are copied unchanged.
-    pub guessed_fields: Vec<String>,
+    /// Why a purge mark, or the order of two equal numbers, is a guess. The printed layout shows these doubts.
+    /// They stop no conversion, because the rows are copied unchanged.
+    pub guessed_fields: Vec<Doubt>,
+    /// Whether the user has given the layout.
+    pub is_given: bool,
     /// See [`Given::types`].
     pub types: Option<BTreeMap<String, TableTypes>>,
 }
@@ -106,13 +108,14 @@ impl Reading {
     }
 
     pub fn in_schema(schema: &RedbSchema) -> Option<Reading> {
-        let Given { layout, types, .. } = Given::in_schema(schema)?;
+        let Given { layout, types, corrects, .. } = Given::in_schema(schema)?;
         Some(Reading {
             layout,
             types,
             doubts: Vec::new(),
             look_alikes: Vec::new(),
             guessed_fields: Vec::new(),
+            is_given: corrects,
         })
     }
 
@@ -125,6 +128,7 @@ impl Reading {
             doubts: Vec::new(),
             look_alikes,
             guessed_fields: Vec::new(),
+            is_given: false,
         }
     }
 
@@ -196,9 +200,7 @@ pub(super) fn print(
         "The topic `layout` of raftlog's `explain` describes each line.".to_owned(),
     ];
     if !doubts.is_empty() {
-        head.push(
-            "CHECK these points against the application's source, because raftlog trusts this file:".to_owned(),
-        );
+        head.push("CHECK these points against the application's source:".to_owned());
         head.extend(doubts.iter().map(|doubt| format!("- {doubt}")));
     }
     PrintedLayout { text: layout.text(plausible, &head, evidence), doubts }

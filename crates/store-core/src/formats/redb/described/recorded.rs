@@ -8,6 +8,7 @@ use crate::api::{Names, PrintedLayout, RedbFormat, RedbSchema};
 use crate::codec::ValueCodec;
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::file_section::FileSection;
+use crate::formats::redb::described::guesses::Guesses;
 use crate::formats::redb::described::key::{GROUP, KeyPattern};
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
 use crate::formats::redb::described::parts::Part;
@@ -37,6 +38,12 @@ pub struct RecordedLayout {
     /// See [`FileSection::no_commit`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) no_commit: bool,
+    /// Whether the user has given this layout at the conversion.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::formats) is_confirmed: bool,
+    /// What nobody has confirmed. A field that only the search has guessed is `unknown` in `layout`.
+    #[serde(default, skip_serializing_if = "Guesses::is_empty")]
+    pub(super) guessed: Guesses,
     /// During a rollback: the stable keys of the records that an adapter has kept with the log.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) kept: BTreeSet<Vec<u8>>,
@@ -59,14 +66,15 @@ impl RecordedLayout {
     pub(super) fn new(layout: LogLayout, types: BTreeMap<String, TableTypes>) -> RecordedLayout {
         let incomplete = layout.file.as_ref().map(|it| it.incomplete.clone()).unwrap_or_default();
         let no_commit = layout.file.as_ref().is_some_and(|it| it.no_commit);
-        let (look_alikes, kept) = Default::default();
         RecordedLayout {
+            guessed: layout.open_guesses(),
             layout,
             types,
-            look_alikes,
+            look_alikes: Vec::new(),
             incomplete,
             no_commit,
-            kept,
+            is_confirmed: false,
+            kept: BTreeSet::new(),
             is_corrected: false,
         }
     }
@@ -82,9 +90,16 @@ impl RecordedLayout {
         let note = RedbNote::read(&state.note);
         let format = note.format(state.schema.as_deref().and_then(schemas::recorded)?);
         let last = note.left_with.map(|(_, last)| last);
-        let description = note.described?;
-        let doubts = description.doubt_about_varints(last, [&state.stable]).into_iter().collect();
-        let layout = description.with_file_section((format, last), [&state.stable]);
+        let mut description = note.described?;
+        description.doubt_commit_of_earlier_release(state, last);
+        let mut layout = description.with_file_section((format, last), [&state.stable]);
+        let mut doubts = description.mark_guesses_in(&mut layout);
+        if !description.is_confirmed
+            && let Some(doubt) = description.doubt_about_varints(last, [&state.stable])
+        {
+            layout.guessed.add_varints(&description.layout);
+            doubts.push(doubt);
+        }
         Some(print(&layout, &layout, doubts, &|_| Vec::new()))
     }
 
@@ -126,7 +141,7 @@ impl RecordedLayout {
                 record.is_of_log() && (!parts.is_empty() || all.is_partial(record))
             })
         });
-        let names = records.map(|(record, _)| name_of(record)).chain(self.incomplete.clone());
+        let names = records.map(|(record, _)| record.name()).chain(self.incomplete.clone());
         // A record whose name says nothing may be the commit index.
         let is_unexplained =
             |it: &Record| it.fields.values().all(Field::is_unknown) && topic(&it.key).is_none();
@@ -154,9 +169,23 @@ impl RecordedLayout {
         Part::of(bytes, record.resolved(&of, bytes).fields.values())
     }
 
+    /// Whether the user has given this `layout` at the conversion.
+    pub(in crate::formats) fn was_given_as(&self, layout: &LogLayout) -> bool {
+        let has_record = |record| self.layout.records.contains(record);
+        let adds_no_commit =
+            layout.file.as_ref().is_some_and(|file| file.no_commit) && !self.no_commit;
+        let types = layout.file.as_ref().map(|file| file.types().unwrap_or_default());
+        let adds_table = types.iter().flatten().any(|(table, _)| !self.types.contains_key(table));
+        self.is_confirmed
+            && !adds_table
+            && self.layout.log == layout.log
+            && layout.records.iter().all(has_record)
+            && !adds_no_commit
+    }
+
     /// Whether the record has bytes that no field describes, so that it cannot be created.
     pub(super) fn is_incomplete(&self, record: &Record) -> bool {
-        self.incomplete.contains(&name_of(record))
+        self.incomplete.contains(&record.name())
     }
 
     /// The layout of a group in a redb file, as the user would give it for another node.
@@ -187,6 +216,11 @@ impl RecordedLayout {
         let (codec, row) = (self.layout.codec()?, entry.payload.as_ref()?);
         let payload = codec.decode_in(row, 0..row.len(), entry.index).ok()?.entry.payload?;
         Some((payload, codec.membership_dialect()))
+    }
+
+    /// Whether the vote has the flag of openraft.
+    pub(in crate::formats) fn has_grant(&self) -> bool {
+        self.layout.has(Role::Granted)
     }
 
     /// Whether the layout says where the entries have their terms.
@@ -232,7 +266,8 @@ impl RecordedLayout {
 
     /// What a reader of the redb file knows, if it is given the layout.
     pub(in crate::formats) fn into_redb(self) -> RecordedLayout {
-        RecordedLayout::new(LogLayout { file: None, ..self.layout }, self.types)
+        let layout = LogLayout { file: None, guessed: Guesses::default(), ..self.layout };
+        RecordedLayout::new(layout, self.types)
     }
 
     /// The types that the tables have on redb 2, or else on a newer release. `None` if their bytes
@@ -332,8 +367,4 @@ impl RecordedLayout {
         let patterns: Vec<_> = keys.filter_map(|(_, key)| self.key_pattern(name, key)).collect();
         move |key| patterns.iter().any(|pattern| pattern.read(key).is_some())
     }
-}
-
-fn name_of(record: &Record) -> String {
-    String::from_utf8_lossy(&record.stable_key()).into_owned()
 }

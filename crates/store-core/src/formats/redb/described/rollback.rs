@@ -1,31 +1,29 @@
 //! Shows a group of a FastLog as its program would hold it in redb: the HardState, the compaction mark
 //! and the ends of the log are written into the records that the layout names.
 
-mod gaps;
+mod later;
 mod update;
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
-
 use crate::api::{RedbFormat, StoreError};
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
-use crate::formats::embedded::{GroupLayout, is_new_group};
+use crate::formats::embedded::{
+    GroupLayout, Obstacle, Omission, RollbackRoute, current_candidate, is_new_group,
+};
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::fit::EntryReader;
-use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Role};
-use crate::formats::redb::described::log::Found;
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
-use crate::formats::redb::described::records::Records;
+use crate::formats::redb::described::records::{Records, value_of};
 use crate::formats::redb::described::rollback::update::Update;
 use crate::formats::redb::layout::Layout;
-use crate::formats::redb::note::{InFastLog, RedbNote};
+use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{StateFile, Whereabouts};
 use crate::formats::redb::schemas;
 use crate::formats::redb::types::Type;
-use raftlog_model::{Candidate, Entry, GroupId, LogIndex, LogState, Term};
+use raftlog_model::{Candidate, Entry, GroupId, LogIndex, LogState, StableMap, Term};
 
 /// Finds an entry of the group. Its payload is the whole row.
 pub type Lookup<'l> = &'l dyn Fn(LogIndex) -> Option<Entry>;
@@ -40,13 +38,13 @@ pub struct Returning {
     /// A record with the term or the vote that a corrected layout does not list.
     left_out: Option<String>,
     /// The leaders that the records of an adapter name, by term.
-    leaders: Vec<(Term, Candidate)>,
+    pub leaders: Vec<(Term, Candidate)>,
     /// Whether an adapter has kept the vote in another key, so that the record is out of date.
     has_vote_elsewhere: bool,
     /// Whether the records have the fields that they had at the conversion.
     has_original_records: bool,
     /// Why the layout has no place for what the adapter for raft-rs has written.
-    unplaced: Option<String>,
+    unplaced: Option<Obstacle>,
 }
 
 /// What a group with a named encoding adds to its state.
@@ -54,11 +52,18 @@ pub struct Adapted<'a> {
     pub layout: &'a GroupLayout,
     /// Its tables, unless they are a guess.
     pub tables: Option<&'a Layout>,
-    pub leaders: Vec<(Term, Candidate)>,
 }
 
+/// What the user does about a record that a layout cannot write.
+const CORRECT_LAYOUT: &str = "add or correct that field in the layout file that `inspect --layout` \
+    prints, and pass the file to --redb-layout";
+
+/// A name such as `last_included` fits a snapshot and a purge mark.
+const AS_PURGE_MARK: &str = "if that record is the purge mark, pass a layout that has `purged` in place \
+    of `snapshot` to --redb-layout";
+
 impl LogLayout {
-    fn in_bincode(&self) -> LogLayout {
+    pub(super) fn in_bincode(&self) -> LogLayout {
         let mut layout = self.clone();
         let log = [&mut layout.log.term, &mut layout.log.index, &mut layout.log.leader];
         let records = layout.records.iter_mut().flat_map(|record| record.fields.values_mut());
@@ -68,18 +73,17 @@ impl LogLayout {
 }
 
 impl Returning {
-    /// Whether the layout has a table with this name.
-    pub fn has_table(&self, name: &str) -> bool {
-        self.description.layout.has_table(&name.replacen("{}", GROUP, 1))
-    }
-
     /// The HardState that the application's records have before the rollback updates them.
     pub fn recorded_hard_state(&self) -> raftlog_model::HardState {
         Records { description: &self.description, stable: &self.state.stable }.hard_state()
     }
 
-    pub fn unplaced(&self) -> Option<&str> {
-        self.unplaced.as_deref()
+    pub fn into_description(self) -> RecordedLayout {
+        self.description
+    }
+
+    pub fn unplaced(&self) -> Option<Obstacle> {
+        self.unplaced.clone()
     }
 
     /// A `given` layout takes the place of the one that the group records. `None` if there is neither.
@@ -117,7 +121,11 @@ impl Returning {
         };
         match given {
             Some(given) => returning.correct(given),
-            None => returning.choose_among_look_alikes(samples, lookup),
+            None => {
+                returning.choose_among_look_alikes(samples, lookup);
+                let last = note.left_with.map(|(_, last)| last);
+                returning.description.doubt_commit_of_earlier_release(&returning.state, last);
+            }
         }
         Some(returning)
     }
@@ -131,13 +139,53 @@ impl Returning {
                 && given.record(&key).is_none()
         };
         self.left_out = description.layout.records.iter().find(is_left_out).map(Record::words);
-        (description.layout, description.is_corrected) = (given.clone(), true);
+        description.layout = given.clone();
+        description.is_corrected = true;
+        description.guessed = given.open_guesses();
         if let Some(file) = &given.file {
             description.types.extend(file.types().unwrap_or_default());
             description.no_commit |= file.no_commit;
             description.incomplete.clone_from(&file.incomplete);
             self.format = file.format().unwrap_or(self.format);
         }
+    }
+
+    /// Describes a term or a vote that the given layout reads otherwise than the old file has shown. `note` is
+    /// that of the group.
+    pub(in crate::formats) fn contradiction(&self, note: &RedbNote) -> Option<String> {
+        let recorded = note.described.as_ref()?;
+        let stable = &self.state.stable;
+        let hard = &self.state.hard;
+        let current_vote = current_candidate(hard).and_then(|node| value_of(node).as_u64());
+        // A layout that the user has given, or that an earlier release has recorded, may have been wrong.
+        let is_proven = note.is_seen_certain && !recorded.is_confirmed;
+        let oldest_term = note.left_terms.map_or(0, |(of_last_entry, _)| of_last_entry);
+        let possible_terms = oldest_term..=hard.term.unwrap_or_default().0;
+        for (role, current) in
+            [(Role::CurrentTerm, hard.term.map(|term| term.0)), (Role::Vote, current_vote)]
+        {
+            let seen = Records { description: recorded, stable }.number(role);
+            let declared = Records { description: &self.description, stable }.number(role);
+            let Some((seen, declared)) = seen.zip(declared) else { continue };
+            // The application may have kept the record up to date itself.
+            if declared == seen || Some(declared) == current {
+                continue;
+            }
+            let is_impossible = role == Role::CurrentTerm && !possible_terms.contains(&declared);
+            // Another node id in the same row has only another byte order.
+            let has_own_row = recorded.layout.fields(role).any(|(record, _)| {
+                let given = self.description.layout.record(&record.stable_key());
+                record.fields.len() == 1
+                    && given.is_some_and(|given| given.fields.contains_key(&role))
+            });
+            if is_proven || is_impossible || has_own_row && !recorded.is_confirmed {
+                let role = role.as_str();
+                return Some(format!(
+                    "the old file has {seen} as `{role}`, but the layout reads {declared}"
+                ));
+            }
+        }
+        None
     }
 
     /// Rows that came after the conversion may show which of several layouts is the program's.
@@ -165,8 +213,8 @@ impl Returning {
         let mut layouts =
             layouts.into_iter().flat_map(|layout| [layout.clone(), layout.in_bincode()]);
         if let Some(layout) = layouts.find(fits) {
-            self.in_bincode =
-                Some(layout.in_bincode()).filter(|other| *other != layout && fits(other));
+            let is_open = |other: &LogLayout| !description.is_confirmed && *other != layout;
+            self.in_bincode = Some(layout.in_bincode()).filter(|it| is_open(it) && fits(it));
             self.description.layout = layout;
         }
     }
@@ -175,7 +223,8 @@ impl Returning {
     /// machine has. The keys of an adapter then go to their records.
     pub fn gather(
         &mut self,
-        (file, group): (Option<&StateFile>, &GroupId),
+        file: Option<&StateFile>,
+        group: &GroupId,
         adapted: Option<Adapted<'_>>,
     ) -> Result<(), StoreError> {
         let description = &mut self.description;
@@ -198,9 +247,10 @@ impl Returning {
         }
         let tables = adapted.as_ref().and_then(|adapted| adapted.tables);
         tables.into_iter().for_each(|tables| description.add_types_of(tables, self.format));
-        let mut in_file = Default::default();
+        let mut in_file = StableMap::new();
         if let Some(file) = file {
-            let (wider, mut groups) = Found::records_in(&file.pages, &file.tables, description)?;
+            let records = file.records_by_layout(description)?;
+            let wider = &records.description;
             let of_log = wider
                 .layout
                 .records
@@ -210,7 +260,8 @@ impl Returning {
                 let types = wider.types.get(table).cloned();
                 description.types.extend(types.map(|types| (table.clone(), types)));
             }
-            (in_file, self.format) = (groups.remove(group).unwrap_or_default(), file.format());
+            in_file = records.of_group(group);
+            self.format = file.format();
         }
         // A group that has returned must not get the records of its earlier life. Only the application can
         // have written a record that raftlog cannot read.
@@ -236,18 +287,16 @@ impl Returning {
                 self.state.stable.remove(&key);
             }
         }
-        if let Some(Adapted { layout, tables, leaders }) = adapted {
+        if let Some(Adapted { layout, tables }) = adapted {
             let taken = description.take_records(&mut self.state, &in_file, (layout, tables));
-            self.leaders = leaders;
             self.has_vote_elsewhere = !taken.has_whole_vote;
             self.unplaced = taken.unplaced;
             if layout.codec().is_of_raft_rs()
                 && self.state.bounds.is_some()
                 && description.has_own_rows()
             {
-                self.unplaced = Some(
-                    "raftlog cannot write the entries in the application's encoding".to_owned(),
-                );
+                let cause = "raftlog cannot write the entries in the application's encoding";
+                self.unplaced = Some(Obstacle::unwritable(cause));
             }
         }
         in_file.append(&mut self.state.stable);
@@ -255,66 +304,93 @@ impl Returning {
         Ok(())
     }
 
-    /// The schema and the note of [`Returning::state`], even if that fails.
-    pub fn outline(&self) -> LogState {
+    /// The state that a reader of a redb file will find, as far as the `obstacles` allow.
+    pub fn state(&self, lookup: Lookup<'_>, obstacles: &mut Vec<Obstacle>) -> LogState {
         let mut note = RedbNote::read(&self.state.note);
-        (note.described, note.layout) = (Some(self.description.clone()), None);
-        note.in_fastlog = Some(InFastLog::of(&self.state));
+        let mut update = Update::new(self, lookup);
+        if let Some(obstacle) = self.lacking_part() {
+            obstacles.push(obstacle);
+        } else if !update.keeps_original_records(&note) {
+            obstacles.extend(self.question_about_guesses());
+            update.run(&note, obstacles);
+        }
+        let mut stable = update.into_records();
+        let mut description = self.description.clone();
+        obstacles.extend(description.remove_homeless_keys(&mut stable));
+        obstacles.extend(self.missing_purge_mark(&note, &stable));
+
+        let schema = Some(SCHEMA_NAME.to_owned());
+        let mut state =
+            LogState { stable, bounds: self.state.bounds, schema, ..LogState::default() };
+        description.interpret(&mut state);
+        note.described = Some(description);
+        note.layout = None;
         let note = note.without_absent_tables().with_format(schemas::described(true), self.format);
-        let (bounds, schema) = (self.state.bounds, Some(SCHEMA_NAME.to_owned()));
-        LogState { bounds, schema, note: note.write(), ..LogState::default() }
+        LogState { note: note.write(), ..state }
     }
 
-    /// The state that a reader of a redb file will find, or why there is none.
-    pub fn state(&self, lookup: Lookup<'_>) -> Result<LogState, String> {
+    /// Why the layout cannot write even an unchanged log.
+    fn lacking_part(&self) -> Option<Obstacle> {
         if let Some(record) = &self.left_out {
-            return Err(format!(
-                "the layout file does not list the {record}, which would be written back with an \
-                 old term or vote; list it, even without fields"
-            ));
+            let cause = format!(
+                "the layout file does not list the {record}, which would be written back with an old \
+                 term or vote"
+            );
+            return Some(Obstacle::question(cause, "list that record, even without fields"));
         }
-        let (mut description, mut state) = (self.description.clone(), self.outline());
         let layout = &self.description.layout;
         let of_log = layout.records.iter().filter(|record| record.is_of_log());
         let mut tables = [&layout.log.table].into_iter().chain(of_log.map(|record| &record.table));
-        if let Some(table) = tables.find(|table| !description.types.contains_key(*table)) {
-            return Err(format!(
-                "the types of the table {table:?} are not recorded; the section [file] of a layout \
-                 has them, if the layout is printed from a redb file of this application"
-            ));
-        }
-        let mut note = RedbNote::read(&state.note);
-        let mut update = Update::new(self, lookup);
-        note.obstacles.extend(update.run(&note)?);
-        state.stable = update.into_records();
-        let listed: BTreeSet<Vec<u8>> = layout.records.iter().map(Record::stable_key).collect();
-        let mut homeless = Vec::from_iter(state.stable.keys().cloned());
-        homeless.retain(|key| !listed.contains(key) && !description.add_record(key));
-        for key in &homeless {
-            state.stable.remove(key);
-        }
-        if let Some(first) = homeless.first() {
-            note.obstacles.push(Obstacle::HomelessKeys(
-                homeless.len() as u64,
-                first.escape_ascii().to_string(),
-            ));
-        }
-        let is_new = |index: &u64| note.left_with.is_none_or(|(first, _)| *index >= first);
-        let compacted = self.state.compacted.map(|id| id.index.0).filter(is_new);
-        let in_snapshot = description.snapshot_index(&state.stable);
-        let needs_mark = !description.layout.has(Role::Purged)
-            && (!note.had_outrun_snapshot() || self.state.bounds.is_none());
-        let unmarked = compacted.filter(|index| needs_mark && in_snapshot < Some(*index));
-        note.obstacles.extend(unmarked.map(Obstacle::NoPurgeMark));
-        description.interpret(&mut state);
-        note.described = Some(description);
-        Ok(LogState { note: note.write(), ..state })
+        let table = tables.find(|table| !self.description.types.contains_key(*table))?;
+        let cause = format!("the types of the table {table:?} are not recorded");
+        let answer = "pass a layout with the section [file] to --redb-layout; `inspect --layout` prints \
+            it for any redb file of this application";
+        Some(Obstacle::question(cause, answer))
     }
 
-    /// Turns the entries of the group, in order, into those that a reader of the redb file will find.
-    pub fn converter(self) -> impl FnMut(&Entry) -> Result<Entry, String> + Send + use<> {
-        let RecordedLayout { layout, types, .. } = self.description;
-        let stored = types.get(&layout.log.table).map(|types| types.value.clone());
+    fn question_about_guesses(&self) -> Option<Obstacle> {
+        let fields = self.description.guessed.names_of_fields();
+        if fields.is_empty() {
+            return None;
+        }
+        let cause = format!("raftlog has only guessed {}", fields.join(", "));
+        let answer = "confirm or correct the lines under [guessed] in the layout file that `inspect \
+            --layout` prints, and pass the file to --redb-layout";
+        Some(Obstacle::question(cause, answer))
+    }
+
+    /// The question if entries were purged since the conversion, and no record in `stable` can say so.
+    fn missing_purge_mark(&self, note: &RedbNote, stable: &StableMap) -> Option<Obstacle> {
+        let purged = self.state.compacted?.index.0;
+        let layout = &self.description.layout;
+        let is_old = note.left_with.is_some_and(|(first, _)| purged < first);
+        let may_outrun_snapshot = note.had_outrun_snapshot() && self.state.bounds.is_some();
+        let stores_none = note.stores_no_purge_mark() && !layout.has(Role::Snapshot);
+        let is_in_snapshot = self.description.snapshot_index(stable) >= Some(purged);
+        if is_old
+            || layout.has(Role::Purged)
+            || may_outrun_snapshot
+            || stores_none
+            || is_in_snapshot
+        {
+            return None;
+        }
+        let cause = "no record of the layout has `purged` or `snapshot`, so the application may not \
+            learn that entries were deleted";
+        let answer = "if the application stores no such record, add --redb-key purged=none. Otherwise \
+            add a [[record]] with `purged` to the layout file that `inspect --layout` prints, and pass \
+            the file to --redb-layout";
+        Some(Obstacle::question(cause, answer).omitting(Omission::PurgeMark))
+    }
+}
+
+impl RecordedLayout {
+    /// Turns the entries of a group, in order, into those that a reader of the redb file will find.
+    pub(in crate::formats) fn converter(
+        &self,
+    ) -> impl FnMut(&Entry) -> Result<Entry, String> + Send + use<> {
+        let layout = self.layout.clone();
+        let stored = self.types.get(&layout.log.table).map(|types| types.value.clone());
         let value = stored.as_ref().map_or(Type::Bytes(None), |stored| stored.parsed());
         move |entry| {
             if value.stored(entry.payload_bytes()).is_none() || !entry.extra.note.is_empty() {
@@ -327,6 +403,55 @@ impl Returning {
             let found = check(&EntryReader::new(&layout, value.clone()), &layout, entry)?;
             Ok(Entry { extra: entry.extra.clone(), ..found })
         }
+    }
+
+    /// Gives each key that the application has set a record, and removes those that name no table.
+    fn remove_homeless_keys(&mut self, stable: &mut StableMap) -> Option<Obstacle> {
+        let listed = BTreeSet::from_iter(self.layout.records.iter().map(Record::stable_key));
+        let mut homeless = Vec::from_iter(stable.keys().cloned());
+        homeless.retain(|key| !listed.contains(key) && !self.add_record(key));
+        for key in &homeless {
+            stable.remove(key);
+        }
+        let cause = format!(
+            "the application has set stable keys whose names do not have the form TABLE/KEY with a \
+             table of its layout, such as \"{}\"",
+            homeless.first()?.escape_ascii()
+        );
+        let answer = "let the application use such names, or add --allow-loss stable-keys";
+        Some(Obstacle::question(cause, answer).omitting(Omission::Keys(homeless.len() as u64)))
+    }
+
+    /// A program without a purge mark takes the start of its log from its snapshot. So if the layout has one,
+    /// the question about the mark becomes whether that snapshot, in `stable`, reaches the `purged` index.
+    pub(in crate::formats) fn judge_snapshot(
+        &self,
+        stable: &StableMap,
+        purged: Option<u64>,
+        obstacles: &mut Vec<Obstacle>,
+    ) {
+        let Some((record, _)) = self.layout.fields(Role::Snapshot).next() else { return };
+        let is_about_mark = |obstacle: &Obstacle| obstacle.omission == Some(Omission::PurgeMark);
+        let Some(position) = obstacles.iter().position(is_about_mark) else { return };
+        obstacles.remove(position);
+        let reached =
+            Records { description: self, stable }.number(Role::Snapshot).unwrap_or_default();
+        let Some(purged) = purged.filter(|purged| reached < *purged) else { return };
+        let place = record.words();
+        let mut cause = format!(
+            "the snapshot in {place} ends at {reached}, but the log is purged up to {purged}"
+        );
+        // No other file has a newer snapshot, if this record stays with the log.
+        if self.is_of_raft_rs(record) {
+            cause += &format!(": {USE_EXPORT_TO}");
+        } else {
+            cause += &format!(" ({AS_PURGE_MARK})");
+        }
+        let remedy = format!(
+            "let the application go on updating the {place} at each snapshot ({AS_PURGE_MARK})"
+        );
+        let obstacle = Obstacle::new(RollbackRoute::Migrate, cause, &remedy);
+        obstacles.push(obstacle.omitting(Omission::Snapshot));
     }
 }
 
@@ -366,45 +491,4 @@ impl RecordedLayout {
         let record = record.filter(|_| self.layout.records.len() < RECORDS_MAX);
         record.map(|record| self.layout.records.push(record)).is_some()
     }
-}
-
-/// What a program would miss after a rollback.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Obstacle {
-    /// The layout has no table for this many of its keys. The text is the first of them.
-    HomelessKeys(u64, String),
-    /// The entries up to this index were purged, and nothing names a place to record that.
-    NoPurgeMark(u64),
-    /// The program's snapshot ends before the purged entries do. The line says where.
-    OldSnapshot(String),
-    /// The current commit index cannot be written. The line says why.
-    OldCommit(String),
-}
-
-/// What is wrong with the `state` of a group during its rollback, with the keys of its state machine.
-pub fn obstacles(state: &LogState) -> Vec<Obstacle> {
-    let RedbNote { obstacles, described, .. } = RedbNote::read(&state.note);
-    // A program without a purge mark takes the start of its log from its snapshot.
-    let with_snapshot = |obstacle| {
-        let (Obstacle::NoPurgeMark(purged), Some(description)) = (&obstacle, &described) else {
-            return Some(obstacle);
-        };
-        let Some((record, _)) = description.layout.fields(Role::Snapshot).next() else {
-            return Some(obstacle);
-        };
-        let records = Records { description, stable: &state.stable };
-        let (reached, place) = (records.number(Role::Snapshot).unwrap_or_default(), record.words());
-        // No other file has a newer snapshot, if this record stays with the log.
-        let advice = if description.is_of_raft_rs(record) {
-            format!(": {USE_EXPORT_TO}")
-        } else {
-            String::new()
-        };
-        (reached < *purged).then(|| {
-            Obstacle::OldSnapshot(format!(
-                "the snapshot in {place} ends at {reached}, but the log is purged up to {purged}{advice}"
-            ))
-        })
-    };
-    obstacles.into_iter().filter_map(with_snapshot).collect()
 }

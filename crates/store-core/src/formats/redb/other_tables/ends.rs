@@ -1,105 +1,223 @@
 //! Keys in which a store repeats where its log begins or ends. Nobody updates them while the log is
 //! on FastLog, and a store that gets them back unchanged does not see its newest entries.
 
-use crate::api::LogSource;
-use crate::formats::embedded::{GroupLayout, Record, entry_at, raft_rs};
+use crate::formats::embedded::{GroupLayout, Obstacle, Record, is_key_of_hashicorp, raft_rs};
 use crate::formats::redb::described::{Part, RecordedLayout, holds_number, with_number};
+use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::applied::Row;
+use crate::formats::redb::other_tables::derived::{
+    OtherData, UNKNOWN_ROWS_MAX, is_independent_of_log,
+};
 use crate::formats::redb::other_tables::keys::{origin_of, other_keys, record_name};
-use crate::formats::redb::other_tables::stale::{Change, Fix, Stale};
-use crate::formats::redb::words::{Topic, Words, end_named};
-use raftlog_model::{GroupId, LogState, StableValue};
+use crate::formats::redb::other_tables::stale::{Change, Fix, question, question_about_unknown};
+use crate::formats::redb::words::{Topic, Words, boundary_of, end_named};
+use raftlog_model::{Entry, LogIndex, LogState, StableMap, StableValue};
 
-/// Only so many groups are compared with every row of the other tables.
-pub(crate) const COMPARED_GROUPS_MAX: usize = 64;
+type Lookup<'l> = &'l dyn Fn(LogIndex) -> Option<Entry>;
 
-/// Brings the keys of `state` that hold an end of the log up to date, and refuses any other key, or
-/// any of the rows `elsewhere`, that may describe the log as it was. `store` has the entries.
+/// What becomes of the rows beside a log that has changed.
+#[derive(Default)]
+pub(crate) struct Refreshed {
+    /// The new values of the keys that hold an end of the log.
+    pub updated: StableMap,
+    /// A question for each other row that may describe the log as it was.
+    pub stale: Vec<Obstacle>,
+}
+
+/// Examines the keys of the group with this `state` in redb, and the `other_data` of its file.
 pub(crate) fn refresh(
-    (store, group): (&dyn LogSource, &GroupId),
-    state: &mut LogState,
-    elsewhere: &[Row],
-) -> Result<(), Stale> {
-    match Change::of(state, &|index| entry_at(store, group, index)) {
-        Some(change) => refresh_after(&change, (store, group), state, elsewhere),
-        None => Ok(()),
+    change: &Change,
+    state: &LogState,
+    other_data: Option<&OtherData>,
+    lookup: Lookup<'_>,
+) -> Refreshed {
+    let note = RedbNote::read(&state.note);
+    let mut rows =
+        Rows { change, state, note, lookup, found: Refreshed::default(), unknown: Vec::new() };
+    if let Some(description) = RecordedLayout::of(state) {
+        rows.examine_records(&description);
+    } else if GroupLayout::of(state).is_some_and(|layout| layout.is_of_hashicorp()) {
+        rows.examine_keys_of_hashicorp();
+    } else if let Some((_, layout)) = origin_of(state) {
+        rows.examine_keys(&layout);
+    }
+    if let Some(data) = other_data {
+        rows.examine_other_data(data);
+    }
+    if !rows.unknown.is_empty() {
+        rows.found.stale.push(question_about_unknown(&rows.unknown));
+    }
+    rows.found
+}
+
+struct Rows<'r> {
+    change: &'r Change,
+    state: &'r LogState,
+    note: RedbNote,
+    lookup: Lookup<'r>,
+    found: Refreshed,
+    /// The rows and tables that no role describes. They share one question.
+    unknown: Vec<Vec<u8>>,
+}
+
+impl Rows<'_> {
+    fn value(&self, key: &[u8]) -> &[u8] {
+        self.state.stable.get(key).map_or(&[], |value| &value.bytes)
+    }
+
+    fn is_unrelated(&self, name: &[u8]) -> bool {
+        self.note.unrelated.iter().any(|declared| declared.as_bytes() == name)
+    }
+
+    fn ask(&mut self, name: &[u8], fix: Fix) {
+        self.found.stale.push(question(name, fix));
+    }
+
+    /// A layout has already updated each field that has a role.
+    fn examine_records(&mut self, description: &RecordedLayout) {
+        for (record, parts) in description.undescribed(&self.state.stable) {
+            let key = record.stable_key();
+            let value = self.value(&key);
+            // Node ids may be equal to any index.
+            let is_members = record.fields.is_empty()
+                && raft_rs::is_record(Record::Members, &key, value)
+                && !raft_rs::is_opaque(Record::Members, value);
+            let is_declared = self.is_unrelated(&key) || self.is_unrelated(record.key.as_bytes());
+            if is_members || is_declared || description.has_guessed_field_in(record) {
+                continue;
+            }
+            let own_name = if record.is_of_log() { b"" } else { record.key.as_bytes() };
+            let stored = record.fields.is_empty().then_some((&key[..], value));
+            if self.change.outdates_record(own_name, stored, &parts) {
+                self.ask(&key, Fix::Layout);
+            } else if description.is_unknown(record) && self.change.has_left_behind(value) {
+                self.unknown.push(key);
+            } else if description.has_unknown_member(record, &parts)
+                && self.change.has_passed_old_rows()
+            {
+                self.ask(&key, Fix::Layout);
+            }
+        }
+    }
+
+    /// An earlier release has not recorded where such a log began and ended.
+    fn examine_keys_of_hashicorp(&mut self) {
+        if self.note.left_with.is_none() {
+            return;
+        }
+        for (key, value) in &self.state.stable {
+            let is_known = is_key_of_hashicorp(key) || is_independent_of_log(key);
+            if !is_known && !self.is_unrelated(key) && self.change.has_left_behind(&value.bytes) {
+                self.unknown.push(key.to_vec());
+            }
+        }
+    }
+
+    /// The keys in the record tables of a log in a named encoding.
+    fn examine_keys(&mut self, layout: &Layout) {
+        let keys = other_keys(self.state);
+        let are_few = keys.len() <= UNKNOWN_ROWS_MAX;
+        for key in keys {
+            if self.is_unrelated(key) {
+                continue;
+            }
+            let row = layout.confs.iter().find_map(|table| table.row_key(key));
+            let row = row.filter(|row| !row.is_empty()).unwrap_or(key);
+            let declared = self.declared_end(key);
+            let new = match declared {
+                Some(end) => self.with_new_end(key, end, true),
+                None => {
+                    named_end(key, row, layout).and_then(|end| self.with_new_end(key, end, false))
+                }
+            };
+            let value = self.value(key);
+            if let Some(new) = new {
+                self.found.updated.insert(key.to_vec(), StableValue::bytes(&new));
+            } else if declared.is_some() {
+                self.ask(key, Fix::Layout);
+            } else if self.change.outdates_record(row, Some((key, value)), &Part::of(value, [])) {
+                // A flag is offered only if it can work.
+                let flag_works = self.with_new_end(key, Topic::Last, true).is_some();
+                self.ask(key, if flag_works { Fix::Flag } else { Fix::Layout });
+            } else if are_few
+                && self.is_unknown(key, row, layout)
+                && self.change.has_left_behind(value)
+            {
+                self.unknown.push(key.to_vec());
+            }
+        }
+    }
+
+    /// Whether `key` is in a table with a record of the log, and its name does not say what it is. The rules
+    /// for raft-rs judge the records of a snapshot and of a purge.
+    fn is_unknown(&self, key: &[u8], row: &[u8], layout: &Layout) -> bool {
+        let table_of =
+            |key: &[u8]| layout.confs.iter().position(|table| table.row_key(key).is_some());
+        let others = other_keys(self.state);
+        let mut log_keys = self.state.stable.keys().filter(|own| !others.contains(&own.as_slice()));
+        let is_beside_vote = log_keys.any(|own| table_of(own) == table_of(key));
+        let is_of_snapshot = layout.confs.iter().any(|table| {
+            table.row_key(key).is_some()
+                && Words::of(table.label.as_bytes()).topic() == Some(Topic::Snapshot)
+        });
+        is_beside_vote
+            && !is_of_snapshot
+            && boundary_of(key).is_none()
+            && !is_independent_of_log(row)
+    }
+
+    fn declared_end(&self, key: &[u8]) -> Option<Topic> {
+        let has_key = |role: &str| {
+            self.note.keys.get(role).and_then(|noted| noted.name.as_deref()).map(str::as_bytes)
+                == Some(key)
+        };
+        if has_key("first-index") {
+            return Some(Topic::First);
+        }
+        has_key("last-index").then_some(Topic::Last)
+    }
+
+    /// The value of `key` with the current index, or the current id, of that `end`.
+    fn with_new_end(&self, key: &[u8], end: Topic, is_certain: bool) -> Option<Vec<u8>> {
+        let old = self.value(key);
+        let index = end_like(old, self.change, end, is_certain);
+        if index.is_some() || end != Topic::Last {
+            return index;
+        }
+        last_id_like(old, self.change, is_certain, self.lookup, self.state)
+    }
+
+    fn examine_other_data(&mut self, data: &OtherData) {
+        let mut unknown = Vec::new();
+        for row in &data.rows {
+            let name = row.name();
+            if [&name, &row.key, row.table.as_bytes()].into_iter().any(|it| self.is_unrelated(it)) {
+                continue;
+            }
+            if self.change.outdates_row(row) {
+                self.ask(&name, Fix::Layout);
+            } else if self.change.is_unlisted(row)
+                && row.value.as_ref().is_some_and(|value| self.change.has_left_behind(value))
+            {
+                unknown.push(name);
+            }
+        }
+        if unknown.len() <= UNKNOWN_ROWS_MAX {
+            self.unknown.extend(unknown);
+        }
+        for table in &data.numbered_tables {
+            if !self.is_unrelated(table.name.as_bytes()) && self.change.outdates_table(table) {
+                self.unknown.push(table.name.clone().into_bytes());
+            }
+        }
     }
 }
 
-/// Like [`refresh`], after this `change`.
-pub(crate) fn refresh_after(
-    change: &Change,
-    (store, group): (&dyn LogSource, &GroupId),
-    state: &mut LogState,
-    elsewhere: &[Row],
-) -> Result<(), Stale> {
-    let note = RedbNote::read(&state.note);
-    let is_related = |name: &[u8]| note.unrelated.iter().all(|it| it.as_bytes() != name);
-    if let Some(description) = RecordedLayout::of(state) {
-        for (record, parts) in description.undescribed(&state.stable) {
-            let (key, name) = (record.stable_key(), record.key.as_bytes());
-            // Node ids may be equal to any index.
-            let is_members = |value: &StableValue| {
-                raft_rs::is_record(Record::Members, &key, &value.bytes)
-                    && !raft_rs::is_opaque(Record::Members, &value.bytes)
-            };
-            if record.fields.is_empty() && state.stable.get(&key).is_some_and(is_members) {
-                continue;
-            }
-            let own_name = if record.is_of_log() { b"" } else { name };
-            let stored = state.stable.get(&key).filter(|_| record.fields.is_empty());
-            let stored = stored.map(|value| (&key[..], &*value.bytes));
-            if is_related(&key)
-                && is_related(name)
-                && change.outdates_record(own_name, stored, &parts)
-            {
-                return Err(Stale::new(&key, Fix::Layout));
-            }
-        }
-    } else if let Some((_, layout)) = origin_of(state) {
-        let mut updates = Vec::new();
-        for key in other_keys(state).into_iter().filter(|key| is_related(key)) {
-            let value = state.stable.get(key).map_or(&[][..], |value| &value.bytes);
-            let is_declared = |role: &str| {
-                note.keys.get(role).and_then(|it| it.name.as_deref()).map(str::as_bytes)
-                    == Some(key)
-            };
-            let declared = [("first-index", Topic::First), ("last-index", Topic::Last)];
-            let declared = declared.into_iter().find(|(role, _)| is_declared(role));
-            let (name, parts) = (record_name(key, &layout.confs), Part::of(value, []));
-            let updated = |end, is_certain| {
-                let id = || last_id_like(value, change, is_certain, (store, group), state);
-                end_like(value, change, end, is_certain)
-                    .or_else(|| id().filter(|_| end == Topic::Last))
-            };
-            let row =
-                layout.confs.iter().find_map(|it| it.row_key(key)).filter(|it| !it.is_empty());
-            let words = Words::of(row.unwrap_or(key));
-            let names_last_id = words.topic().filter(|it| *it == Topic::Last && words.says_log());
-            let new = match declared {
-                Some((_, end)) => updated(end, true),
-                None => {
-                    end_named(name.as_bytes()).or(names_last_id).and_then(|it| updated(it, false))
-                }
-            };
-            if let Some(new) = new {
-                updates.push((key.to_vec(), StableValue::bytes(&new)));
-            } else if declared.is_some()
-                || change.outdates_record(row.unwrap_or(key), Some((key, value)), &parts)
-            {
-                // A flag is offered only if it can work.
-                let flag_works = declared.is_none() && updated(Topic::Last, true).is_some();
-                return Err(Stale::new(key, if flag_works { Fix::Flag } else { Fix::Layout }));
-            }
-        }
-        state.stable.extend(updates);
-    } else {
-        return Ok(());
-    }
-    let is_stale =
-        |row: &&Row| is_related(&row.name()) && is_related(&row.key) && change.outdates_row(row);
-    elsewhere.iter().find(is_stale).map_or(Ok(()), |row| Err(Stale::new(&row.name(), Fix::Layout)))
+/// The end of the log that the name of `key` speaks of. `row` is that key without its table.
+fn named_end(key: &[u8], row: &[u8], layout: &Layout) -> Option<Topic> {
+    let words = Words::of(row);
+    let last_id = words.topic().filter(|topic| *topic == Topic::Last && words.says_log());
+    end_named(record_name(key, &layout.confs).as_bytes()).or(last_id)
 }
 
 /// The current index of an `end` in the encoding that gives `old` for that end at the conversion. The
@@ -123,11 +241,11 @@ fn last_id_like(
     old: &[u8],
     change: &Change,
     is_certain: bool,
-    (store, group): (&dyn LogSource, &GroupId),
+    lookup: Lookup<'_>,
     state: &LogState,
 ) -> Option<Vec<u8>> {
     let layout = GroupLayout::of(state)?;
-    let new = layout.last_id_like(old, state, &|index| entry_at(store, group, index))?;
+    let new = layout.last_id_like(old, state, lookup)?;
     // Numbers without names decode in any order, so they have to be the original ones.
     let is_original = match (layout.codec().log_id(old)?, change.left) {
         (Some(id), Some((_, last))) => {

@@ -14,6 +14,7 @@ use crate::formats::redb::format::{Child, HEADER_BYTES, Header, Root, Slot, reco
 use crate::formats::redb::other_tables::Progress;
 use crate::formats::redb::page::Shape;
 use crate::formats::redb::page_reader::{Pages, Visit, walk};
+use crate::formats::redb::release::format_of;
 use crate::formats::redb::schema::TableRoles;
 use crate::formats::redb::survey::survey;
 use crate::formats::redb::tables::{Table, read_tables};
@@ -25,10 +26,6 @@ const PAGE_NAME: &str = "a page of another table";
 /// keys of a tree whose root follows.
 const INLINE: u8 = 1;
 const SUBTREE: u8 = 3;
-/// The keys of redb's table `allocator_state` begin with a kind. redb 2 knows the kinds up to this.
-const REDB_2_KIND_MAX: u8 = 2;
-/// The highest class of types that redb 2 knows.
-const REDB_2_CLASS_MAX: u8 = 2;
 
 /// Is called with the key and the value of a row.
 pub type RowVisitor<'v> = dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError> + 'v;
@@ -39,6 +36,7 @@ pub struct RedbFile {
     pub header: Header,
     pub commit: Slot,
     pub tables: Vec<Table>,
+    format: RedbFormat,
     /// The read budget of all walks over tables.
     buffer: PageBuffer,
 }
@@ -70,7 +68,8 @@ impl RedbFile {
         refuse_errors(faults)?;
         // A table is read up to three times: to check it, to copy it and to compare it.
         let buffer = PageBuffer::with_read_budget(12);
-        Ok(RedbFile { pages, header, commit, tables, buffer })
+        let format = format_of(&pages, &commit, &tables)?;
+        Ok(RedbFile { pages, header, commit, tables, format, buffer })
     }
 
     /// Refuses damage in any page outside multimap tables. [`RedbFile::digest`] checks those.
@@ -84,7 +83,7 @@ impl RedbFile {
     }
 
     pub fn format(&self) -> RedbFormat {
-        RedbFormat::of_number(self.commit.version).unwrap_or_default()
+        self.format
     }
 
     /// The space that a copy needs while redb writes to it. redb may double the length of the
@@ -92,25 +91,6 @@ impl RedbFile {
     pub fn space_for_copy_bytes(&self) -> u64 {
         let size_bytes = self.pages.size_bytes();
         size_bytes.saturating_add((size_bytes / 8).clamp(4 << 20, 4 << 30))
-    }
-
-    /// Which redb crate may write to the file: `V2` stands for redb 2. That release can also write
-    /// format 3, but cannot open such a file again once a newer release has written to it.
-    pub fn release(&self) -> Result<RedbFormat, StoreError> {
-        if self.format() == RedbFormat::V2 || self.header.geometry.region_header_pages == 0 {
-            return Ok(self.format());
-        }
-        let (system, _) = read_tables(&self.pages, self.commit.system)?;
-        let mut is_newer = self.tables.iter().chain(&system).any(|Table { definition, .. }| {
-            definition.key_type.class.max(definition.value_type.class) > REDB_2_CLASS_MAX
-        });
-        for table in system.iter().filter(|table| table.name == "allocator_state") {
-            self.rows(table, &mut |key, _| {
-                is_newer |= key.first().is_some_and(|kind| *kind > REDB_2_KIND_MAX);
-                Ok(())
-            })?;
-        }
-        Ok(if is_newer { RedbFormat::V3 } else { RedbFormat::V2 })
     }
 
     /// Visits the rows of a table as they are stored.

@@ -173,7 +173,7 @@ impl IntactTables {
             let mut one = CopiedTable::new(table, description, false);
             let is_of_log = description.is_some_and(|it| it.has_table(table));
             let types = match other_format {
-                Some(format) => one.types.in_release(format == RedbFormat::V2),
+                Some(format) => one.types.in_release(format.is_of_redb_2()),
                 None => Some(one.types.clone()),
             };
             let types = types.filter(|_| table.is_proven && !table.definition.is_multimap);

@@ -5,14 +5,13 @@ mod described;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::api::{Format, Names, RedbFormat, RedbSchema, SinkOptions, Store, StoreError};
+use crate::api::{Names, RedbFormat, RedbSchema, SinkOptions, Store, StoreError};
 use crate::containers::btree::PageBuffer;
-use crate::formats::embedded::is_new_group;
+use crate::formats::embedded::{Rollback, is_new_group};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, Layout};
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::applied::{Row, rows_of_small_tables};
-use crate::formats::redb::other_tables::ends;
+use crate::formats::redb::other_tables::applied::rows_of_small_tables;
 use crate::formats::redb::other_tables::join::described::DescribedJoin;
 use crate::formats::redb::other_tables::kept::{KeptTables, compare_written};
 use crate::formats::redb::other_tables::keys::{Applied, LogKeys, applied};
@@ -47,8 +46,6 @@ pub struct Join {
     removed: BTreeMap<GroupId, LogState>,
     /// The last applied index of a single log, if the state machine keeps it in a table of its own.
     applied_elsewhere: Option<Applied>,
-    /// The rows of small tables, which may describe the log.
-    rows: Vec<Row>,
     /// Whether the target gets a log table. A program may create it only with its first entry.
     gets_log_table: bool,
     /// Whether the file has a purge mark but no log, as after a split that did not know the mark's key.
@@ -58,7 +55,8 @@ pub struct Join {
 }
 
 impl Join {
-    /// Checks an open file, for a target with these `options` that gets the log of `source`.
+    /// Checks an open file, for a target with these `options` that gets the log of `source`. That log is
+    /// the view of `rollback`, if it is a FastLog.
     ///
     /// # Errors
     /// `Fault` if the file is damaged, `Refused` if it cannot take this log.
@@ -67,6 +65,7 @@ impl Join {
         fs: &Arc<dyn Fs>,
         file: Arc<StateFile>,
         (source, options): (&dyn Store, &SinkOptions),
+        rollback: Option<&Rollback<'_>>,
         progress: &mut Progress<'_>,
     ) -> Result<Join, StoreError> {
         let (fs, schema, path) = (Arc::clone(fs), schemas::of_target(options), file.path());
@@ -81,10 +80,7 @@ impl Join {
             states.collect::<Result<Vec<_>, _>>()?.first().and_then(|it| target.description(it))
         {
             let (described, kept) = DescribedJoin::read(&file, &description, target, progress)?;
-            let is_of_log = |table: &Table, key: &[u8]| description.has_row(table, false)(key);
-            let tables = kept.tables.iter().chain(kept.shared.iter().map(|it| &it.table));
             return Ok(Join {
-                rows: rows_of_small_tables(&file.pages, tables, &is_of_log)?,
                 kept,
                 fs,
                 file,
@@ -135,10 +131,14 @@ impl Join {
             has_purge_mark |= !has_log && stable.keys().any(|key| boundary_of(key).is_some());
             let own = log_keys.get(&group);
             stable.retain(|key, _| !own.unwrap_or(&keys_of_any_log).has(&layout.confs, key));
-            if source.format() == Format::FastLog && group.name().is_some() && !stable.is_empty() {
-                let now = own.map(|_| source.state(&group)).transpose()?;
-                if now.as_ref().is_none_or(|state| is_new_group(&group, state)) {
-                    stable.retain(|key, value| !is_of_removed_log(key, &value.bytes, now.as_ref()));
+            if let Some(rollback) = rollback
+                && group.name().is_some()
+                && !stable.is_empty()
+            {
+                let plan = own.map(|_| rollback.plan(&group)).transpose()?;
+                let now = plan.as_ref().map(|plan| (&plan.state, plan.is_purged));
+                if now.is_none_or(|(state, _)| is_new_group(&group, state)) {
+                    stable.retain(|key, value| !is_of_removed_log(key, &value.bytes, now));
                 }
             }
             if !stable.is_empty() && own.is_none() {
@@ -158,7 +158,6 @@ impl Join {
             keys,
             removed,
             applied_elsewhere,
-            rows,
             gets_log_table,
             has_purge_mark,
             described,
@@ -185,11 +184,6 @@ impl Join {
             options.redb.schema = Some(self.schema.name().to_owned());
             options.redb.layout = None;
         }
-    }
-
-    /// Whether redb 2 wrote the file in format 3, and so can open the target too.
-    pub fn is_of_redb_2_in_format_3(&self) -> bool {
-        self.format() == RedbFormat::V3 && matches!(self.file.release(), Ok(RedbFormat::V2))
     }
 
     /// Names and row counts of the tables that are copied whole.
@@ -243,22 +237,23 @@ impl Join {
     /// that has only such keys is listed too, but gets no table for entries.
     ///
     /// # Errors
-    /// If the state of a group cannot be read for a reason other than damage; `Refused` if a key of
-    /// the file may describe the log as it was before it left.
-    pub fn log<'s>(&self, source: &'s dyn Store) -> Result<LogView<'s>, StoreError> {
-        let (mut refreshed, mut groups) = (Ok(()), 0..ends::COMPARED_GROUPS_MAX);
+    /// If the state of a group cannot be read for a reason other than damage.
+    pub fn log<'s>(
+        &self,
+        source: &'s dyn Store,
+        rollback: Option<&Rollback<'_>>,
+    ) -> Result<LogView<'s>, StoreError> {
         let mut view = LogView::new(source, |group, state| {
             let mut state = match &self.described {
                 Some(described) => described.with_keys(group, state),
                 None => self.with_keys(group, state),
             };
-            if refreshed.is_ok() && source.format() == Format::FastLog {
-                let rows = groups.next().map_or(&[][..], |_| &self.rows);
-                refreshed = ends::refresh((source, group), &mut state, rows);
+            // The group has a state, so it has a plan.
+            if let Some(Ok(plan)) = rollback.map(|rollback| rollback.plan(group)) {
+                state.stable.extend(plan.updated_ends.clone());
             }
             state
         })?;
-        refreshed.map_err(|stale| stale.refusal(self.file.pages.path()))?;
         for (group, state) in &self.removed {
             view.added.insert(group.clone(), self.with_keys(group, state.clone()));
         }

@@ -59,10 +59,7 @@ impl Keep {
         let format = options.redb_format.unwrap_or_default();
         let other_format = Some(format).filter(|format| *format != file.format());
         let mut multimaps = None;
-        if other_format.is_none()
-            && tables.iter().any(|it| it.definition.is_multimap)
-            && file.release()? == format
-        {
+        if other_format.is_none() && tables.iter().any(|it| it.definition.is_multimap) {
             file.check(progress)?;
             let whole = tables.extract_if(.., |it| it.definition.is_multimap).collect();
             multimaps = Some(KeptTables::read(&file, whole, Vec::new(), progress)?);

@@ -90,7 +90,7 @@ pub fn compare_written(
 ) -> Result<Option<String>, StoreError> {
     let compared = RedbFile::open(fs, path).and_then(|written| {
         written.check(progress)?;
-        if written.format() != source.format() {
+        if written.format().number() != source.format().number() {
             return Ok(Some(format!("it has file format {}", written.format().number())));
         }
         compare(&written, progress)

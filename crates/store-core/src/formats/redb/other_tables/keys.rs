@@ -5,10 +5,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Store, StoreError};
 use crate::codec::{Encoding, Flavor, LeaderIdForm, ValueCodec};
-use crate::formats::embedded::raft_rs;
+use crate::formats::embedded::{is_key_of_hashicorp, raft_rs};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
-use crate::formats::redb::note::{InFastLog, KeyNote, RedbNote, ends_of};
+use crate::formats::redb::note::{KeyNote, RedbNote, ends_of};
+use crate::formats::redb::other_tables::stale::Position;
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::stable::StateRecord;
 use crate::formats::redb::words::{Topic, boundary_of, plain};
@@ -147,10 +148,7 @@ fn belongs_to_log(codec: ValueCodec, tables: &[RecordTables], key: &[u8]) -> boo
         // In openraft, snapshots are the business of the state machine.
         Some(_) => !codec.is_of_openraft(),
         None if codec.is_of_raft_rs() => record_name(key, tables).ends_with("confstate"),
-        None => {
-            !codec.is_of_openraft()
-                && matches!(key, b"CurrentTerm" | b"LastVoteTerm" | b"LastVoteCand")
-        }
+        None => !codec.is_of_openraft() && is_key_of_hashicorp(key),
     }
 }
 
@@ -176,8 +174,7 @@ pub(crate) fn is_vote_key(state: &LogState, key: &[u8]) -> bool {
         return description.has_vote_at(key);
     }
     let record = origin_of(state).and_then(|(_, layout)| StateRecord::of(key, &layout.confs));
-    record == Some(StateRecord::HardState)
-        || matches!(key, b"CurrentTerm" | b"LastVoteTerm" | b"LastVoteCand")
+    record == Some(StateRecord::HardState) || is_key_of_hashicorp(key)
 }
 
 /// [`is_log_key`] for many keys.
@@ -240,7 +237,7 @@ pub fn set_whereabouts(state: &mut LogState, whereabouts: Whereabouts) {
 pub(crate) fn record_ends(state: &mut LogState) {
     let mut note = RedbNote::read(&state.note);
     if note.left_with.is_none() && (state.note.is_empty() || note != RedbNote::default()) {
-        note.left_with = ends_of(state, InFastLog::of(state).purged);
+        note.left_with = ends_of(state, Position::of(state).purged);
         state.note = note.write();
     }
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::formats::redb::described::{RecordedLayout, holds_number};
 use crate::formats::redb::other_tables::applied::Row;
+use crate::formats::redb::other_tables::derived::UNKNOWN_ROWS_MAX;
 use crate::formats::redb::other_tables::keys::other_keys;
 use crate::formats::redb::other_tables::stale::Change;
 use raftlog_model::LogState;
@@ -44,6 +45,8 @@ impl Leftovers {
                 leftovers.add(&row.name(), value, &future);
             }
         }
+        let unlisted = rows.iter().filter(|row| future.is_unlisted(row)).take(UNKNOWN_ROWS_MAX);
+        leftovers.values.extend(unlisted.filter_map(|row| row.value.as_deref()).map(crc32));
         (leftovers.values.len() + leftovers.indexes.len() <= CHECKSUMS_MAX).then_some(leftovers)
     }
 

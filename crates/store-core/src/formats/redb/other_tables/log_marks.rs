@@ -48,12 +48,10 @@ pub(crate) fn names_purge_mark(key: &[u8]) -> bool {
 }
 
 /// Whether a row in the file of the state machine describes a log that was removed. `now` is the group that
-/// was created with its name since, if there is one. The application may maintain such rows for that group.
-pub(super) fn is_of_removed_log(key: &[u8], value: &[u8], now: Option<&LogState>) -> bool {
+/// was created with its name since, if there is one, and whether it is purged. The application may maintain such rows for that group.
+pub(crate) fn is_of_removed_log(key: &[u8], value: &[u8], now: Option<(&LogState, bool)>) -> bool {
     let names_end = key.rsplit(|byte| *byte == b'/').next().and_then(end_named).is_some();
-    let Some(now) = now else { return names_end || names_purge_mark(key) };
-    let in_fastlog = RedbNote::read(&now.note).in_fastlog;
-    let is_purged = in_fastlog.is_some_and(|log| log.purged.is_some());
+    let Some((now, is_purged)) = now else { return names_end || names_purge_mark(key) };
     let is_blank = value.iter().all(|byte| *byte == 0);
     !is_purged && !is_blank && (names_purge_mark(key) || names_end && now.bounds.is_none())
 }

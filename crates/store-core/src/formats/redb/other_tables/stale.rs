@@ -3,12 +3,15 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::path::Path;
 
-use crate::api::StoreError;
+use crate::formats::embedded::Obstacle;
 use crate::formats::redb::described::Part;
-use crate::formats::redb::note::{InFastLog, RedbNote, ends_of};
+use crate::formats::redb::note::{RedbNote, ends_of};
+use crate::formats::redb::other_tables::Whereabouts;
 use crate::formats::redb::other_tables::applied::Row;
+use crate::formats::redb::other_tables::derived::{
+    NumberedTable, is_independent_of_log, is_node_id,
+};
 use crate::formats::redb::other_tables::leftovers::Leftovers;
 use crate::formats::redb::words::{self, Topic, Words, may_name_mark, may_name_position};
 use crate::io::shell::quoted;
@@ -21,12 +24,6 @@ const COMMIT_LAG_MAX: u64 = 32;
 /// A row with more members holds data.
 const PARTS_MAX: usize = 1024;
 
-/// A row that may describe the log as it once was.
-pub(crate) struct Stale {
-    pub(crate) name: String,
-    fix: Fix,
-}
-
 /// What makes raftlog update a row.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Fix {
@@ -34,37 +31,64 @@ pub(super) enum Fix {
     Layout,
 }
 
-impl Stale {
-    pub(super) fn new(name: &[u8], fix: Fix) -> Stale {
-        Stale { name: String::from_utf8_lossy(name).into_owned(), fix }
-    }
+/// The question about the row or the table with this `name`, which may describe the log as it once was.
+pub(super) fn question(name: &[u8], fix: Fix) -> Obstacle {
+    let name = String::from_utf8_lossy(name);
+    let flag = |role| format!("--redb-key {}", quoted(format!("{role}={name}").as_ref()));
+    let answer = match fix {
+        Fix::Flag => format!(
+            "if it holds the last entry, add {}, and if it holds the first index, add {}. Only if it \
+             is unrelated to the log, add {}",
+            flag("last-index"),
+            flag("first-index"),
+            flag("other")
+        ),
+        Fix::Layout => format!(
+            "if it describes the log, pass a layout file that has a [[record]] with its fields to \
+             --redb-layout. Only if it is unrelated to the log, add {}",
+            flag("other")
+        ),
+    };
+    let cause = format!("the record {name:?} may describe the log, and would be outdated");
+    Obstacle::question(cause, &answer)
+}
 
-    /// What the user can do about the row at a rollback.
-    pub(crate) fn advice(&self) -> String {
-        let flag =
-            |role| format!("--redb-key {}", quoted(format!("{role}={}", self.name).as_ref()));
-        let update = match self.fix {
-            Fix::Flag => format!(
-                "if it holds the last entry, add {}, and if it holds the first index, add {}",
-                flag("last-index"),
-                flag("first-index")
-            ),
-            Fix::Layout => {
-                "if it describes the log, pass a layout file that has a [[record]] with \
-                its fields to --redb-layout, or let the application write its store with \
-                `export_to` (adapters only)"
-                    .to_owned()
-            }
-        };
-        format!("{update}. Only if it is unrelated to the log, add {}", flag("other"))
+/// The question about the rows and tables with these `names`, of which nobody has said what they are.
+pub(super) fn question_about_unknown(names: &[Vec<u8>]) -> Obstacle {
+    let mut shown = Vec::new();
+    let mut flags = Vec::new();
+    for name in names.iter().map(|name| String::from_utf8_lossy(name)) {
+        shown.push(format!("{name:?}"));
+        flags.push(format!("--redb-key {}", quoted(format!("other={name}").as_ref())));
     }
+    let (records, subject) =
+        if names.len() == 1 { ("record", "it is") } else { ("records", "they are") };
+    let cause =
+        format!("the {records} {} may describe the log, and would be outdated", shown.join(", "));
+    let answer = format!(
+        "add {} if {subject} unrelated to the log. The FastLog build must keep derived data up to \
+         date as a stable key",
+        flags.join(" ")
+    );
+    Obstacle { is_unknown_row: true, ..Obstacle::question(cause, &answer) }
+}
 
-    pub(crate) fn refusal(&self, path: &Path) -> StoreError {
-        let what = format!(
-            "the record {:?} may describe the log, which has changed since it was converted from redb",
-            self.name
-        );
-        StoreError::Refused { path: path.to_owned(), what, next_step: self.advice() }
+/// Where a FastLog stands. A reader of the redb file may not find these values.
+#[derive(Clone, Copy)]
+pub(crate) struct Position {
+    /// The last index that a purge or a snapshot has removed.
+    pub purged: Option<u64>,
+    term: Option<u64>,
+    commit: Option<u64>,
+}
+
+impl Position {
+    pub(crate) fn of(state: &LogState) -> Position {
+        Position {
+            purged: state.compacted.or(state.snapshot_id()).map(|id| id.index.0),
+            term: state.hard.term.map(|term| term.0),
+            commit: state.hard.commit.map(|index| index.0),
+        }
     }
 }
 
@@ -80,6 +104,8 @@ pub(crate) struct Change {
     /// The current term, unless it is known to be that of the conversion.
     new_term: Option<u64>,
     commit: Option<u64>,
+    /// Whether rows from before the conversion may still be beside the vote.
+    has_old_rows: bool,
     /// `None` if any record may be left over.
     leftovers: Option<Leftovers>,
     /// The tables in which the layout has records of the log.
@@ -90,12 +116,14 @@ impl Change {
     /// `None` if nothing has changed.
     pub(crate) fn of(
         state: &LogState,
+        position: Position,
         lookup: &dyn Fn(LogIndex) -> Option<Entry>,
     ) -> Option<Change> {
-        let RedbNote { left_with: left, left_terms, in_fastlog, leftovers, .. } =
-            RedbNote::read(&state.note);
-        let InFastLog { purged: dropped, term: current, commit } =
-            in_fastlog.unwrap_or(InFastLog::of(state));
+        let note = RedbNote::read(&state.note);
+        let has_old_rows = note.left_with.is_some()
+            || !note.is_of_new_log() && note.other_tables != Some(Whereabouts::SplitOff);
+        let RedbNote { left_with: left, left_terms, leftovers, .. } = note;
+        let Position { purged: dropped, term: current, commit } = position;
         let now = ends_of(state, dropped)?;
         let (left_term, left_current) = left_terms.unzip();
         // A reader that decodes nothing finds the term 0.
@@ -113,13 +141,14 @@ impl Change {
             has_new_last_entry,
             new_term,
             commit,
+            has_old_rows,
             leftovers,
             record_tables,
         })
     }
 
     /// The change after the node with this `state` has appended, voted and purged.
-    pub(crate) fn future(state: &LogState) -> Change {
+    pub(super) fn future(state: &LogState) -> Change {
         /// Further than any value that the file has today.
         const AHEAD: u64 = 1_000_003;
         let RedbNote { left_with: left, left_terms, .. } = RedbNote::read(&state.note);
@@ -133,6 +162,7 @@ impl Change {
             has_new_last_entry: true,
             new_term,
             commit,
+            has_old_rows: true,
             leftovers: None,
             record_tables: record_tables(state),
         }
@@ -140,6 +170,31 @@ impl Change {
 
     fn is_purged(&self) -> bool {
         self.left.map_or(self.now.0 > 1, |(first, _)| self.now.0 > first)
+    }
+
+    /// Whether entries were added or deleted.
+    fn has_other_entries(&self) -> bool {
+        self.has_new_last_entry || self.left != Some(self.now)
+    }
+
+    /// Whether an unknown row beside the vote has stayed as it was, although the entries have changed.
+    pub(super) fn has_left_behind(&self, value: &[u8]) -> bool {
+        let is_unchanged = self.leftovers.as_ref().is_none_or(|old| old.has_value(value));
+        self.has_passed_old_rows() && is_unchanged
+    }
+
+    /// Whether the log has changed since the application wrote the rows of its redb file.
+    pub(super) fn has_passed_old_rows(&self) -> bool {
+        self.has_old_rows && self.has_other_entries()
+    }
+
+    /// Whether `row` is beside the vote, and neither the layout nor its name says what it is.
+    pub(super) fn is_unlisted(&self, row: &Row) -> bool {
+        self.record_tables.contains(&row.table) && !is_independent_of_log(&row.key)
+    }
+
+    pub(super) fn outdates_table(&self, table: &NumberedTable) -> bool {
+        self.has_new_last_entry && self.left.is_some_and(|old| table.may_be_derived(old))
     }
 
     /// The numbers that described the log at the conversion, and no longer do.
@@ -211,6 +266,9 @@ impl Change {
     ) -> bool {
         fn names<'n>(key: &'n [u8], part: &'n Part<'_>) -> impl Iterator<Item = &'n [u8]> {
             std::iter::once(key).chain(part.path.iter().map(String::as_bytes))
+        }
+        if is_node_id(key) {
+            return false;
         }
         let is_of_state_machine = |name: &[u8]| {
             matches!(Words::of(name).topic(), Some(Topic::Applied | Topic::Snapshot | Topic::Other))

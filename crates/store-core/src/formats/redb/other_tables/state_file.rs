@@ -1,25 +1,44 @@
 //! The redb file of a state machine, from which a rollback takes everything that is not the log.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::api::{NO_SUCH_PATH, RedbSchema, StoreError, io_error};
 use crate::codec::ValueCodec;
 use crate::containers::btree::PageBuffer;
+use crate::formats::redb::described::{Found, RecordedLayout};
 use crate::formats::redb::layout::RecordTables;
 use crate::formats::redb::lock::lock_file;
-use crate::formats::redb::other_tables::{Progress, RedbFile};
+use crate::formats::redb::other_tables::derived::OtherData;
+use crate::formats::redb::other_tables::{Progress, RedbFile, origin_of};
 use crate::formats::redb::search::search;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
-use raftlog_model::{GroupId, IndexRange, StableMap};
+use raftlog_model::{GroupId, IndexRange, LogState, StableMap};
 use raftlog_vfs::{Clock, FileKind, Fs, Held};
 
 /// A redb file that is locked and checked, and never written.
 pub struct StateFile {
     file: RedbFile,
+    /// The last layout that has read the file, and its records. Each group asks for them.
+    by_layout: Mutex<Option<(RecordedLayout, Arc<LayoutRecords>)>>,
     _lock: Option<Box<dyn Held>>,
+}
+
+/// The records that a layout finds in the file.
+pub(crate) struct LayoutRecords {
+    /// The layout, with the types of the tables that only the file has.
+    pub description: RecordedLayout,
+    groups: BTreeMap<GroupId, StableMap>,
+}
+
+impl LayoutRecords {
+    pub fn of_group(&self, group: &GroupId) -> StableMap {
+        self.groups.get(group).cloned().unwrap_or_default()
+    }
 }
 
 impl Deref for StateFile {
@@ -51,7 +70,7 @@ impl StateFile {
         let lock = lock_file(fs, clock, path, lock_timeout)?;
         let file = RedbFile::open(fs, path)?;
         file.check(progress)?;
-        Ok(StateFile { file, _lock: lock })
+        Ok(StateFile { file, by_layout: Mutex::default(), _lock: lock })
     }
 
     /// Opens the file for a forecast. It takes no lock, because the application may be running, and checks
@@ -60,7 +79,7 @@ impl StateFile {
     /// # Errors
     /// If it is not a redb file, or cannot be read.
     pub fn peek(fs: &dyn Fs, path: &Path) -> Result<StateFile, StoreError> {
-        Ok(StateFile { file: RedbFile::open(fs, path)?, _lock: None })
+        Ok(StateFile { file: RedbFile::open(fs, path)?, by_layout: Mutex::default(), _lock: None })
     }
 
     /// The rows of `group` that this file has in the record tables of a log, by their stable keys.
@@ -80,6 +99,40 @@ impl StateFile {
         let (rows, _) =
             stable::read(&self.pages, &tables, (group, ValueCodec::Raw), PageBuffer::default())?;
         Ok(rows)
+    }
+
+    pub(crate) fn records_by_layout(
+        &self,
+        description: &RecordedLayout,
+    ) -> Result<Arc<LayoutRecords>, StoreError> {
+        let mut known = self.by_layout.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((earlier, records)) = &*known
+            && earlier.layout == description.layout
+            && earlier.types == description.types
+        {
+            return Ok(Arc::clone(records));
+        }
+        let (wider, groups) = Found::records_in(&self.pages, &self.tables, description)?;
+        let records = Arc::new(LayoutRecords { description: wider, groups });
+        *known = Some((description.clone(), Arc::clone(&records)));
+        Ok(records)
+    }
+
+    /// What the file has outside the tables and records of the log with this `state` in redb.
+    pub(crate) fn other_data(&self, state: &LogState) -> Result<OtherData, StoreError> {
+        let mut tables = Vec::from_iter(&self.tables);
+        if let Some(description) = RecordedLayout::of(state) {
+            tables.retain(|table| table.definition.rows > 0 || !description.has_table(table));
+            let is_of_log = |table: &Table, key: &[u8]| description.has_row(table, false)(key);
+            return OtherData::read(self, &tables, &is_of_log);
+        }
+        let Some((_, layout)) = origin_of(state) else { return Ok(OtherData::default()) };
+        tables.retain(|table| {
+            let mut names =
+                layout.confs.iter().map(|records| &records.names).chain([&layout.logs.names]);
+            names.all(|names| names.group(&table.name).is_none())
+        });
+        OtherData::read(self, &tables, &|_, _| false)
     }
 
     pub(crate) fn path(&self) -> PathBuf {

@@ -3,20 +3,22 @@
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use crate::api::{
-    Names, RedbFormat, RedbSchema, Store, StoreError, StoreFile, describe_group, io_error,
-};
+use crate::api::{Names, RedbSchema, Store, StoreError, StoreFile, describe_group, io_error};
+use crate::codec::ValueCodec;
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::commit::{
     ChosenCommit, choose_commit, ensure_supported_version, first_damage,
 };
-use crate::formats::redb::described::{Found, LogLayout, Reading, RecordedLayout};
+use crate::formats::redb::described::{
+    DescribedLog, Found, Hint, LogLayout, Reading, RecordedLayout,
+};
 use crate::formats::redb::format::{HEADER_BYTES, Header, Slot};
 use crate::formats::redb::map_style::MapStyle;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::origin_of;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::read::{FileLayout, RedbStore};
+use crate::formats::redb::release::format_of;
 use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::search::{Log, assign, search, search_alone, search_named};
 use crate::formats::redb::tables::{Table, read_tables};
@@ -40,6 +42,27 @@ impl RedbStore {
     ) -> Result<RedbStore, StoreError> {
         let find = |pages: &Pages, tables: &[Table]| search_alone(pages, tables, given);
         RedbStore::of_file(fs, path, lock, find)
+    }
+
+    /// Like [`RedbStore::open`]. If only the encoding `json-object` fits, which takes one member of a row for
+    /// its payload, a layout reads the log instead.
+    pub(in crate::formats::redb) fn open_with_whole_rows(
+        fs: &dyn Fs,
+        path: &Path,
+        given: &RedbSchema,
+        lock: Option<Box<dyn Held>>,
+    ) -> Result<RedbStore, StoreError> {
+        RedbStore::of_file(fs, path, lock, |pages, tables| {
+            let log = search_alone(pages, tables, given)?;
+            let Log::Named(assigned, _) = &log else { return Ok(log) };
+            if assigned.schema.codec != ValueCodec::JsonObject || given.names_encoding() {
+                return Ok(log);
+            }
+            let by_layout = DescribedLog::find(pages, tables, &Hint::of(assigned))?;
+            let by_layout =
+                by_layout.filter(|it| it.found().groups.keys().eq(assigned.groups.keys()));
+            Ok(by_layout.map_or(log, |by_layout| Log::Described(Box::new(by_layout))))
+        })
     }
 
     /// Opens what the file at `path` still has of the log that has moved to a FastLog with this `group`. The
@@ -153,7 +176,7 @@ impl RedbStore {
         if let Some((newer, damage)) = newer {
             faults.push(fallback_fault(&pages, &commit, &log, &newer, &damage)?);
         }
-        let format = RedbFormat::of_number(commit.version).unwrap_or_default();
+        let format = format_of(&pages, &commit, &tables)?;
         let (roles, note) = match &log {
             Log::Described(log) => {
                 faults.extend(log.found().faults.iter().cloned());

@@ -10,6 +10,7 @@ use crate::formats::redb::described::{DescribedSalvage, LogLayout};
 use crate::formats::redb::directory::UnrelatedFiles;
 use crate::formats::redb::format::{Geometry, HEADER_BYTES, Header, Slot};
 use crate::formats::redb::page_reader::Pages;
+use crate::formats::redb::release::format_of;
 use crate::formats::redb::salvage::{RedbSalvage, commits, correct};
 use crate::formats::redb::search::{Log, search};
 use crate::formats::redb::tables::{Table, read_tables};
@@ -60,7 +61,7 @@ impl Remains {
             mended.extend(correct::correct_pages(&mut pages, newest)?);
             let (listed, faults) = read_tables(&pages, newest.user)?;
             tables = if faults.is_empty() { listed } else { Vec::new() };
-            format = RedbFormat::of_number(newest.version).unwrap_or_default();
+            format = format_of(&pages, newest, &tables)?;
         }
         let has_last_commit = header.as_ref().is_some_and(|header| !may_lack_newest(header));
         let renewed = header.map(|header| header_faults(&header, &pages)).unwrap_or_default();

@@ -29,7 +29,7 @@ impl RedbSink {
         schema: &'static Schema,
         progress: &mut Progress<'_>,
     ) -> Result<RedbSink, StoreError> {
-        let release = source.release()?;
+        let release = source.format();
         let mut sink = RedbSink::unopened(PartialTarget::file(target)?, (schema, release));
         sink.foreign = kept.iter().map(|table| table.name.clone()).collect();
         sink.copy_bytes(source, progress)?;

@@ -137,7 +137,7 @@ impl TargetSchema<'_> {
                 let is_log = false;
                 transaction.begin_table(TargetTable::of_forms(name, (key, records.value), is_log));
                 for (row, value) in rows {
-                    let key = key.record_key(group_number, &row, format == RedbFormat::V2);
+                    let key = key.record_key(group_number, &row, format.is_of_redb_2());
                     transaction.values.extend_from_slice(&value);
                     transaction.add_key(&key.map_err(|_| self.no_table_error(group))?);
                 }

@@ -37,7 +37,8 @@ pub fn use_older_types(
     let header = Header::read(&bytes).ok_or(io::ErrorKind::InvalidData)?;
     let (primary, _) = header.primary_and_other();
     let Some(Root { child, .. }) = primary.user else { return Ok(()) };
-    let rewriter = TypeRewriter { file, header, format: release.number(), foreign, exact };
+    let format = if release.is_of_redb_2() { RedbFormat::V2 } else { RedbFormat::V3 }.number();
+    let rewriter = TypeRewriter { file, header, format, foreign, exact };
     let root_depth = 0;
     let checksum = rewriter.rewrite_page(child, root_depth)?;
     if checksum == child.checksum {

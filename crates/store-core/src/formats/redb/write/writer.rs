@@ -34,8 +34,9 @@ pub fn create_database(format: RedbFormat, file: Arc<SharedFile>) -> io::Result<
             let database = builder.set_cache_size(CACHE_BYTES).create_with_backend(backend);
             Box::new(database.map_err(version_3::failed)?)
         }
-        RedbFormat::V2 => {
+        RedbFormat::V2 | RedbFormat::V3OfRedb2 => {
             let mut builder = redb2::Database::builder();
+            builder.create_with_file_format_v3(format == RedbFormat::V3OfRedb2);
             let database = builder.set_cache_size(CACHE_BYTES).create_with_backend(backend);
             Box::new(database.map_err(version_2::failed)?)
         }

@@ -175,7 +175,7 @@ impl Candidate {
     }
 }
 
-fn width(field: &Field) -> Option<usize> {
+pub(super) fn width(field: &Field) -> Option<usize> {
     match field.steps.last()? {
         Step::Plain(Form::Number(number)) => number.width(),
         _ => None,
@@ -335,8 +335,11 @@ impl Numbers {
 
     /// The current term is at least this.
     pub fn lowest_last_term(&self) -> u64 {
-        let positional = self.candidates.iter().filter(|it| !it.field.is_named());
-        positional.map(Candidate::last).min().unwrap_or_default()
+        // A named term proves itself, so the current term need not confirm it.
+        if self.candidates.iter().all(|it| it.field.is_named()) {
+            return 0;
+        }
+        self.candidates.iter().map(Candidate::last).min().unwrap_or_default()
     }
 
     /// Chooses the term. `current` is the current term of the first group, and `codec` one that is known

@@ -209,6 +209,16 @@ impl<'t> Small<'t> {
         is_by_key && self.topic.is_some_and(Topic::is_term_or_vote) && !is_exact(&self.name)
     }
 
+    /// Whether the topic is only that of the table, although the keys of that table name its rows.
+    pub fn has_borrowed_topic(&self) -> bool {
+        let has_words = self.key.iter().any(u8::is_ascii_alphabetic);
+        let is_one_of_several = self.table.definition.rows > 1;
+        self.name == self.table.name
+            && self.key != self.name.as_bytes()
+            && has_words
+            && is_one_of_several
+    }
+
     /// Whether a user of the state machine may have chosen this key, such as `term`, by chance.
     pub fn may_be_data(&self) -> bool {
         let name = Words::of(self.name.as_bytes());

@@ -4,7 +4,7 @@
 use crate::codec::raft_protobuf::has_voters;
 use crate::formats::redb::agreement::{Agreement, LogFacts, agreement};
 use crate::formats::redb::described::field::{Field, Form, Number, Step, Syntax, Value};
-use crate::formats::redb::described::find::entries::{Located, TERM_END};
+use crate::formats::redb::described::find::entries::{Located, TERM_END, width};
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{
     Family, Item, Leaf, named_leaves, whole_parses, with_step,
@@ -12,6 +12,7 @@ use crate::formats::redb::described::find::parts::{
 use crate::formats::redb::described::find::vote::{Context, USUAL_ID_MAX, lone_items};
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::Role;
+use crate::formats::redb::other_tables::derived::is_independent_of_log;
 use crate::formats::redb::words::{Topic, Words, topic};
 use raftlog_model::{LogIndex, Term};
 
@@ -165,7 +166,8 @@ impl Log<'_> {
                 let by_name = || {
                     let is_plain = |it: &Item| {
                         let is_like_entries = Family::of(&it.field) == self.context.family;
-                        it.width() == Some(8) && it.counter() < Some(LONE_INDEX_END)
+                        let has_order = !row.is_long_zero() || self.shows_form_of_zero(row);
+                        it.width() == Some(8) && it.counter() < Some(LONE_INDEX_END) && has_order
                             || !row.is_encoded_by_program()
                             || is_like_entries && it.counter() > Some(0)
                     };
@@ -349,7 +351,7 @@ impl Log<'_> {
         // Without entries, nothing refutes a few varints that are read as one number of four bytes.
         let may_be_narrow = self.ends.bounds.is_some() || !row.is_encoded_by_program();
         // Nor does a zero show its byte order.
-        let may_be_zero = self.context.family.is_some() || !row.is_encoded_by_program();
+        let may_be_zero = self.shows_form_of_zero(row);
         // The null of msgpack or CBOR, and the tag of an absent `Option`, are also short numbers.
         let may_be_null = row.is_encoded_by_program()
             && match *row.value {
@@ -398,6 +400,17 @@ impl Log<'_> {
         let [index, term] = numbers;
         let is_swapped_too = confirmed.any(|(other, _)| other == [term, index]);
         (!is_swapped_too).then_some(fields)
+    }
+
+    /// Whether another number shows how the application would write `row` if it were not zero.
+    fn shows_form_of_zero(&self, row: &Small<'_>) -> bool {
+        if row.is_long_zero() {
+            let family = self.order_of_term.or(self.context.family);
+            // Beside terms of four bytes, it may be an index and a term.
+            let has_narrow_terms = self.entry.term.as_ref().and_then(width) == Some(4);
+            return matches!(family, Some(Family::Little | Family::Big)) && !has_narrow_terms;
+        }
+        self.context.family.is_some() || !row.is_encoded_by_program()
     }
 
     /// Whether the 0 that `item` reads may be a purge mark without a value, which shows no encoding.
@@ -572,6 +585,10 @@ impl Log<'_> {
 
     /// A record without a telling name that holds an end of the log may follow it.
     fn by_value(&self, row: &Small<'_>) -> Fields {
+        // A node id equals some index at some time.
+        if is_independent_of_log(row.name.as_bytes()) {
+            return Vec::new();
+        }
         if let Some(last) =
             self.by_position(row, Topic::Last).and_then(|it| self.as_last(&row.name, it))
         {

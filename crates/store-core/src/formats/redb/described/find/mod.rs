@@ -32,6 +32,7 @@ use crate::formats::redb::described::find::logs::{
 use crate::formats::redb::described::find::parts::{Family, named_leaves};
 use crate::formats::redb::described::find::vote::{Context, Votes};
 use crate::formats::redb::described::fit::Ends;
+use crate::formats::redb::described::guesses::Guesses;
 use crate::formats::redb::described::key::KeyPattern;
 use crate::formats::redb::described::layout::{Log, LogLayout, RECORDS_MAX, Record, Role};
 use crate::formats::redb::described::log::{Found, Group};
@@ -388,7 +389,13 @@ fn examine(
         fields: BTreeMap::new(),
     };
     let records = reserved.map(record).take(RECORDS_MAX / 2).collect();
-    let mut layout = LogLayout { version: LogLayout::VERSION, file: None, log, records };
+    let mut layout = LogLayout {
+        version: LogLayout::VERSION,
+        file: None,
+        guessed: Guesses::default(),
+        log,
+        records,
+    };
     let (description, found) = match Found::read(pages, tables, &layout, None) {
         Err(StoreError::Refused { .. }) => return Ok(None),
         read => read?,
@@ -545,8 +552,10 @@ fn examine(
     let Located { term, index, leader, look_alikes, guessed_order, .. } = located;
     layout.log =
         Log { term, index, leader, codec: codec.map(|it| it.as_str().to_owned()), ..layout.log };
-    let guessed_fields = Vec::from_iter(guessed_order);
-    let reading = Reading { layout, doubts, look_alikes, guessed_fields, types: None };
+    let guessed_fields =
+        Vec::from_iter(guessed_order.map(|words| Doubt::guess(Subject::Terms, words)));
+    let reading =
+        Reading { layout, doubts, look_alikes, guessed_fields, is_given: false, types: None };
     Ok(Some(Scored { reading, signs, bounds: first.ends.bounds, outliers, mark_readings }))
 }
 

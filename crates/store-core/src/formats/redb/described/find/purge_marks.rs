@@ -8,7 +8,7 @@ use crate::formats::redb::agreement::Agreement;
 use crate::formats::redb::described::fit::{Ends, mark_agreement};
 use crate::formats::redb::described::layout::{RECORDS_MAX, Record, Role};
 use crate::formats::redb::described::log::{Found, SAMPLED_GROUPS_MAX};
-use crate::formats::redb::described::reading::Reading;
+use crate::formats::redb::described::reading::{Doubt, Reading, Subject};
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::Records;
 use crate::formats::redb::page_reader::Pages;
@@ -108,8 +108,8 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
                 record.fields.clear();
             }
         } else if let Some(record) = listed.as_ref().filter(|record| groups.has_purged(record)) {
-            let place = record.words();
-            reading.guessed_fields.push(format!("no entry confirms the purge mark in the {place}"));
+            let words = format!("no entry confirms the purge mark in the {}", record.words());
+            reading.guessed_fields.push(Doubt::guess(Subject::Record(key.to_vec()), words));
         }
         return;
     };
@@ -119,13 +119,14 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
         && let Some(term) = chosen.fields.insert(Role::PurgedTerm, index.clone())
     {
         // One field for both numbers reads the right values, and no rollback writes such a record.
-        reading.guessed_fields.push(format!(
+        let words = format!(
             "index and term of the purge mark in the {} are equal, so their order is unknown. \
              Before you use this layout, set `purged_term` to `{term}` if the application stores the \
              index at `{index}`, and otherwise set `purged` to `{term}`. After its next compaction, \
              the node usually shows the order",
             best.words()
-        ));
+        );
+        reading.guessed_fields.push(Doubt::guess(Subject::Record(key.to_vec()), words));
     }
     let records = &mut reading.layout.records;
     match records.iter_mut().find(|record| record.stable_key() == key) {

@@ -78,7 +78,7 @@ pub fn places_of_vote(
             !layout.has(Role::Vote) && has_more(row, record)
         }
         Some(record) if is_whole || !lacks.term && !record.fields.is_empty() => {
-            row.is_named_for_vote()
+            row.is_named_for_vote() && !row.has_borrowed_topic()
         }
         _ => row.is_named_for_vote() || is_suspect(row),
     };

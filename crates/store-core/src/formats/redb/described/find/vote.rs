@@ -183,8 +183,13 @@ impl Votes {
             for (of, claim) in votes.claims.iter_mut().skip(1) {
                 let is_stray =
                     |row: &Small<'_>| row.may_be_data() && Some(&row.table.name) != table;
-                if rows().nth(*of).is_some_and(|(_, row)| is_stray(row)) {
+                let Some((_, row)) = rows().nth(*of) else { continue };
+                if is_stray(row) {
                     *claim = claim.clone().doubted(MAY_BE_DATA);
+                }
+                // A table such as `hard_state` may have any further row beside the term.
+                if Some(&row.table.name) == table && row.has_borrowed_topic() {
+                    *claim = claim.clone().doubted("no key or field name confirms this");
                 }
             }
         }

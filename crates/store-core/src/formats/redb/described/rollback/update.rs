@@ -3,7 +3,7 @@
 
 use crate::codec::Flavor;
 use crate::codec::raft_protobuf::{has_voters, snapshot_metadata, write_snapshot_metadata};
-use crate::formats::embedded::{Record as AdapterRecord, current_candidate};
+use crate::formats::embedded::{Obstacle, Omission, Record as AdapterRecord, current_candidate};
 use crate::formats::redb::agreement::{Agreement, agreement_at_conversion};
 use crate::formats::redb::described::field::{Field, Form, Number, Step, Value};
 use crate::formats::redb::described::fit::Ends;
@@ -12,9 +12,9 @@ use crate::formats::redb::described::newest_vote::has_newest_vote;
 use crate::formats::redb::described::parts::Part;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::{Records, value_of, value_words};
-use crate::formats::redb::described::rollback::{Lookup, Obstacle, Returning};
+use crate::formats::redb::described::rollback::{CORRECT_LAYOUT, Lookup, Returning};
 use crate::formats::redb::note::{RedbNote, ends_of};
-use crate::formats::redb::other_tables::stale::Change;
+use crate::formats::redb::other_tables::stale::{Change, Position};
 use crate::formats::redb::types::Type;
 use raftlog_model::{
     Candidate, Entry, HardState, LogId, LogIndex, LogState, StableMap, StableValue, Term,
@@ -27,7 +27,7 @@ const PURGED: IdRoles = [Role::Purged, Role::PurgedTerm, Role::PurgedLeader];
 const LAST: IdRoles = [Role::LastIndex, Role::LastTerm, Role::LastLeader];
 
 const U128_BYTES: usize = size_of::<u128>();
-pub(super) const UNKNOWN_BYTE_ORDER: &str =
+const UNKNOWN_BYTE_ORDER: &str =
     "the file does not show whether a vote for a `u128` is stored as `u128le` or as `u128be`";
 
 /// The new values of some fields.
@@ -62,45 +62,83 @@ impl<'u> Update<'u> {
         Records { description: self.description, stable: &self.stable }
     }
 
-    /// Writes the records, and compares what the layout then reads in them with the FastLog. A commit
-    /// index that cannot be written is an obstacle that the user may accept.
-    pub(super) fn run(&mut self, note: &RedbNote) -> Result<Option<Obstacle>, String> {
-        // An unchanged log gets its original records back, whatever raftlog could write.
+    /// An unchanged log gets its original records back, whatever raftlog could write.
+    pub(super) fn keeps_original_records(&self, note: &RedbNote) -> bool {
         let is_emptied = self.state.bounds.is_none()
             && note.left_with.is_some_and(|(first, last)| first <= last);
         let has_same_ends = note.left_with.is_some()
             && !is_emptied
-            && Change::of(self.state, self.lookup).is_none();
-        if has_same_ends
+            && Change::of(self.state, Position::of(self.state), self.lookup).is_none();
+        has_same_ends
             && !self.returning.has_vote_elsewhere
             && self.returning.has_original_records
-            && self.records().hard_state() == self.state.hard
+            && self.has_hard_state()
+    }
+
+    /// Whether the records hold the HardState. An earlier release has read a commit index that is now a guess.
+    fn has_hard_state(&self) -> bool {
+        let mut recorded = self.records().hard_state();
+        if let Some((record, _)) = self.description.layout.fields(Role::Commit).next()
+            && self.state.hard.commit.is_some()
+            && let Some(guessed) = self.description.guessed.field(record, Role::Commit)
         {
-            return Ok(None);
+            recorded.commit =
+                self.records().read(record, &guessed).and_then(|it| it.as_u64()).map(LogIndex);
         }
-        self.write_vote()?;
-        self.write_purge_mark(note.left_with)?;
-        self.write_ends(note.left_with)?;
-        let obstacle = self.write_commit(note).err().map(Obstacle::OldCommit);
-        if obstacle.is_some() && self.state.hard.term.is_some() {
+        recorded == self.state.hard
+    }
+
+    /// Writes each record that can be written, and adds an obstacle for each other one.
+    pub(super) fn run(&mut self, note: &RedbNote, obstacles: &mut Vec<Obstacle>) {
+        let mut vote = self.write_vote();
+        let mark = self.write_purge_mark(note.left_with);
+        let ends = self.write_ends(note.left_with);
+        let commit = self.write_commit(note);
+        if commit.is_err() && self.state.hard.term.is_some() {
             // A leader of openraft would otherwise resume, and answer reads at the old commit index.
-            self.apply(&vec![(Role::Granted, number(0))])?;
+            vote = vote.and_then(|()| self.apply(&vec![(Role::Granted, number(0))]));
         }
+        let vote = vote.and_then(|()| self.compare_vote());
+        for cause in [vote, mark, ends].into_iter().filter_map(Result::err) {
+            obstacles.push(Obstacle::question(cause, CORRECT_LAYOUT));
+        }
+        let mut commit_fields = self.description.layout.fields(Role::Commit);
+        let is_asked =
+            commit_fields.any(|(record, _)| self.description.has_guessed_field_in(record));
+        if let Err(why) = commit
+            && !is_asked
+        {
+            obstacles.push(self.question_about_commit(&why));
+        }
+    }
+
+    fn question_about_commit(&self, why: &str) -> Obstacle {
+        let cause = format!("the application would not find the current commit index: {why}");
+        let answer = if self.description.layout.has(Role::Commit) {
+            format!(
+                "{CORRECT_LAYOUT}. If a leader can send the commit index again, --allow-loss commit-index is safe too"
+            )
+        } else {
+            format!(
+                "if the application stores no commit index, add --redb-key committed=none. Otherwise {CORRECT_LAYOUT}"
+            )
+        };
+        Obstacle::question(cause, &answer).omitting(Omission::CommitIndex)
+    }
+
+    /// Compares the term and the vote that the layout reads in the records with those of the FastLog.
+    fn compare_vote(&self) -> Result<(), String> {
         let (wanted, found) = (&self.hard_state_to_write(), self.records().hard_state());
         let shown = |hard: &HardState| {
             let vote = current_candidate(hard).map_or(Value::None, value_of);
             format!("term {} and vote {}", hard.term.unwrap_or_default(), value_words(&vote))
         };
         // A program may also save a newer vote in its own record, and not in the HardState.
-        let has_vote = has_newest_vote(&found, wanted) || shown(&found) == shown(wanted);
-        match has_vote {
-            true => Ok(obstacle),
-            false => Err(format!(
-                "the FastLog has {}, but the layout reads {} in the updated records",
-                shown(wanted),
-                shown(&found)
-            )),
+        if has_newest_vote(&found, wanted) || shown(&found) == shown(wanted) {
+            return Ok(());
         }
+        Err("the layout reads another term or vote in the updated records than the FastLog has"
+            .to_owned())
     }
 
     fn write_commit(&mut self, note: &RedbNote) -> Result<(), String> {
@@ -114,15 +152,10 @@ impl<'u> Update<'u> {
         }
         let Some(commit) = self.state.hard.commit.filter(is_new) else { return Ok(()) };
         if !self.description.layout.has(Role::Commit) {
-            return match self.description.no_commit || note.has_shown_commit() {
-                true => Ok(()),
-                false => {
-                    Err("no record of the layout has `commit`, and the layout does not declare \
-                        that the application stores no commit index (`no_commit = true` in its \
-                        section [file])"
-                        .to_owned())
-                }
-            };
+            if self.description.no_commit || note.stores_no_commit() {
+                return Ok(());
+            }
+            return Err("no record of the layout has `commit`".to_owned());
         }
         let entry = (self.lookup)(commit);
         let id = entry.as_ref().map(Entry::id).or(purged.filter(|id| id.index == commit));
@@ -135,11 +168,22 @@ impl<'u> Update<'u> {
     fn hard_state_to_write(&self) -> HardState {
         let mut hard = self.state.hard.clone();
         if let Some(vote) = &mut hard.vote
-            && let Some(bytes) = vote.candidate.as_ref().and_then(|node| self.bytes_of_u128(node))
+            && let Some(node) = &vote.candidate
+            && let Some(bytes) = self.bytes_of_u128(node).or_else(|| self.digits_of(node))
         {
             vote.candidate = Some(Candidate::Bytes(bytes.into()));
         }
         hard
+    }
+
+    /// The id of `node` as text, if the stored vote shows that the application writes its ids as digits.
+    fn digits_of(&self, node: &Candidate) -> Option<Vec<u8>> {
+        let Candidate::Id(id) = node else { return None };
+        let Value::Bytes(stored) = self.records().values(Role::Vote).next()? else { return None };
+        let stored_id = str::from_utf8(&stored).ok()?.parse::<u64>().ok()?;
+        // Digits with a sign or with leading zeros have a format that one example does not show.
+        let is_plain = *stored == *stored_id.to_string().as_bytes();
+        is_plain.then(|| id.to_string().into_bytes())
     }
 
     /// The type of the table that has the first field with `role`, and the form of that field.
@@ -225,12 +269,7 @@ impl<'u> Update<'u> {
         }
         for (role, is_needed) in [(Role::CurrentTerm, true), (Role::Vote, voted.is_some())] {
             if is_needed && !layout.has(role) {
-                let vote =
-                    voted.map(|it| format!(" and has voted for {}", value_words(&value_of(it))));
-                let (vote, role) = (vote.unwrap_or_default(), role.as_str());
-                return Err(format!(
-                    "the node is in term {term}{vote}, but no record of the layout has `{role}`"
-                ));
+                return Err(format!("no record of the layout has `{}`", role.as_str()));
             }
         }
         // A field without a fixed length would take the digits.
@@ -331,22 +370,13 @@ impl<'u> Update<'u> {
         let in_row = in_row.or_else(|| Some(value_of(&known?.1).into_owned()));
         if in_row.is_none() && self.records().number(term) != Some(id.term.0) {
             return Err(format!(
-                "the {} needs the id of the node that proposed entry {}, which is unknown",
-                record.words(),
-                id.index
+                "the {} needs the id of the node that proposed an entry, which is unknown without \
+                 `leader` in the section [log]",
+                record.words()
             ));
         }
         changes.extend(in_row.map(|node| (leader, node)));
         Ok(changes)
-    }
-
-    /// The role of a leader that could not be written for an entry of a later term.
-    pub(super) fn unknown_leader_in_later_term(&self) -> Option<Role> {
-        let id = LogId { index: LogIndex(u64::MAX), term: Term(u64::MAX) };
-        let entry = self.last.clone().map(|last| Entry { term: id.term, ..last });
-        let is_refused = |roles: &IdRoles| self.id_changes(*roles, id, entry.clone()).is_err();
-        let [.., leader] = [LAST, COMMITTED, PURGED].into_iter().find(is_refused)?;
-        Some(leader)
     }
 
     /// The values for the last committed, the last purged and the last entry, as far as they are known.
@@ -380,10 +410,13 @@ impl<'u> Update<'u> {
             let is_kept = self.description.kept.contains(&record.stable_key());
             let own = changes.iter().filter(|(role, _)| record.fields.contains_key(role));
             let mut decisive = own.take(if is_kept { 1 } else { changes.len() });
-            let Some((role, value)) = decisive.find(is_due) else { continue };
+            let Some((role, _)) = decisive.find(is_due) else { continue };
             let cannot = |why: &str| {
-                let (role, value, place) = (role.as_str(), value_words(value), record.words());
-                format!("raftlog cannot write {role} {value} into the {place}: {why}")
+                format!(
+                    "raftlog cannot write `{}` into the {}: {why}",
+                    role.as_str(),
+                    record.words()
+                )
             };
             let written = self.written(record, changes).map_err(cannot)?;
             let in_bincode = self.returning.in_bincode.as_ref().and_then(|it| it.records.get(at));
@@ -523,9 +556,17 @@ impl<'u> Update<'u> {
         // A new record needs all its fields at once.
         let others = if old.is_none() { self.current_ids() } else { Vec::new() };
         let bytes = self.records().written(record, &[&changes[..], &others].concat(), row);
-        let bytes = bytes.ok_or(
-            "the layout has no encoding for it, or does not describe the other fields of its value",
-        )?;
+        let is_number_for_name = |(field, role, value): &(&Field, Role, &Value<'_>)| {
+            let stored = old.and_then(|old| field.read(&of, old));
+            *role == Role::Vote
+                && matches!((stored, value), (Some(Value::Bytes(name)), Value::Number(_)) if !name.is_empty())
+        };
+        let bytes = bytes.ok_or(if own.iter().any(is_number_for_name) {
+            "the record has a name, but the application has given FastLog a number. If the name ends \
+             with that number, as in `node-3`, write `vote = \"skip 5, decimal\"`"
+        } else {
+            "the layout has no encoding for it, or does not describe the other fields of its value"
+        })?;
         let is_read =
             |(field, _, value): &(&Field, Role, &Value<'_>)| reads_as(field, (&of, &bytes), value);
         let is_whole =

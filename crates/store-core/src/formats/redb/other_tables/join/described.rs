@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::{Store, StoreError};
 use crate::formats::redb::described::{Found, RecordedLayout};
-use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::intact::CopiedTable;
 use crate::formats::redb::other_tables::join::name_taken;
 use crate::formats::redb::other_tables::kept::KeptTables;
@@ -82,9 +81,7 @@ impl DescribedJoin {
         let present = BTreeSet::from_iter(source.groups()?);
         let Some(first) = present.first() else { return Ok(removed) };
         let LogState { schema, note, .. } = source.state(first)?;
-        let mut note = RedbNote::read(&note);
-        note.obstacles.clear();
-        let empty = LogState { schema, note: note.write(), ..LogState::default() };
+        let empty = LogState { schema, note, ..LogState::default() };
         for (group, keys) in &self.keys {
             if !keys.is_empty() && group.name().is_some() && !present.contains(group) {
                 removed.insert(group.clone(), self.with_keys(group, empty.clone()));

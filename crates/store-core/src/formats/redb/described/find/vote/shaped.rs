@@ -231,8 +231,11 @@ pub(super) fn by_shape(row: &Small<'_>, context: Context) -> Option<Claim> {
     // Unusual readings count only if there is no usual one.
     let is_near = |it: &Shaped| it.claim.term.is_some_and(|term| context.may_have_reached(term));
     let is_shifted = |term: u64| term > 0 && term.is_multiple_of(256);
-    let usual: [&dyn Fn(&Shaped) -> bool; 6] = [
+    let has_flag = |it: &Shaped| it.claim.fields.iter().any(|(role, _)| *role == Role::Granted);
+    let usual: [&dyn Fn(&Shaped) -> bool; 7] = [
         &is_near,
+        // Every vote of openraft ends with its flag.
+        &|it| context.codec.is_none() || has_flag(it),
         &|it| !it.claim.term.is_some_and(is_shifted),
         &|it| !it.has_unknown_prefix,
         &|it| it.node.width().is_none_or(|width| width >= 4),

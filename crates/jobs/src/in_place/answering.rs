@@ -1,0 +1,73 @@
+//! Records answers for the rollback in a node that is already converted, so that nobody has to remember them.
+
+use std::path::Path;
+
+use crate::change::{Change, Changed, Goal, Lease, Log, Origin};
+use crate::event::Observer;
+use crate::gate::{self, Gate};
+use crate::in_place::{Conversion, amended_copy};
+use crate::migrate::{self, Request, layout_file};
+use crate::model::LogState;
+use crate::model::change::Action;
+use crate::store::embedded::Answers;
+use crate::store::open::app_files::states_of;
+use crate::store::redb::described::LogLayout;
+use crate::store::{Format, OpenStore, StoreError};
+
+#[doc(hidden)]
+impl Conversion {
+    /// The answers in the request, unless the converted `log` already has them all.
+    pub fn new_answers(&self, log: &OpenStore) -> Option<Answers> {
+        let Request { redb_keys, redb, .. } = &self.request;
+        let answers = Answers { keys: redb_keys.clone(), layout: LogLayout::given_in(redb) };
+        let is_new = |state: &LogState| {
+            let supplied =
+                layout_file::text_in(state).and_then(|text| layout_file::parse(&text).ok());
+            answers.are_new_to(state, supplied.as_ref())
+        };
+        states_of(log.store.as_ref()).iter().any(|(_, state)| is_new(state)).then_some(answers)
+    }
+
+    /// Replaces the files of `log` with a copy that has these `answers`.
+    ///
+    /// # Errors
+    /// If an answer contradicts the log, or the files cannot be replaced.
+    pub fn record_answers(
+        &self,
+        gate: &Gate<'_>,
+        lease: &mut Lease<'_>,
+        origin: &Origin,
+        log: &OpenStore,
+        answers: &Answers,
+        observer: &mut dyn Observer,
+    ) -> Result<Changed, gate::Error> {
+        let rollback = Request { to: Format::Redb, ..self.request.clone() };
+        migrate::refuse_wrong_answers(gate.fs.as_ref(), &rollback, log.into())?;
+        let fastlog = &log.description.store;
+        if !states_of(log.store.as_ref()).iter().all(|(_, state)| Answers::fit_into(state)) {
+            return Err(StoreError::Refused {
+                path: fastlog.clone(),
+                what:
+                    "this log has no place for answers, because its groups have notes of their own"
+                        .to_owned(),
+                next_step: "give these flags to the rollback instead".to_owned(),
+            }
+            .into());
+        }
+        let copy = lease.scratch(gate.dry_run)?;
+        let actions = if gate.dry_run {
+            vec![Action::Install { new: copy, at: fastlog.clone() }]
+        } else {
+            let amend = |_: &_, state: &mut LogState| answers.record_in(state);
+            amended_copy::write(gate.fs, fastlog, &copy, &amend, observer)?
+        };
+        Ok(gate.execute(lease, origin, &change_of(fastlog, actions), observer)?.0)
+    }
+}
+
+fn change_of(fastlog: &Path, actions: Vec<Action>) -> Change {
+    let mut change = Change::of(actions);
+    change.new_log = Some(Log::new(fastlog, Format::FastLog));
+    change.goal = Goal::NoNewError;
+    change
+}

@@ -1,0 +1,56 @@
+//! The entry and the vote that an application with this layout could write later, for a forecast.
+
+use crate::formats::redb::described::field::{Examples, Form, Step, Value};
+use crate::formats::redb::described::layout::{Record, Role};
+use crate::formats::redb::described::rollback::update::Update;
+use crate::formats::redb::described::rollback::{Lookup, Returning};
+use raftlog_model::{Candidate, Entry, LogId};
+
+impl Returning {
+    /// The last entry, with `id` in its row. `None` if the log is empty.
+    pub fn later_entry(&self, id: LogId, lookup: Lookup<'_>) -> Option<Entry> {
+        let last = lookup(self.state.bounds?.last())?;
+        let log = &self.description.layout.log;
+        let mut row = Record { table: log.table.clone(), key: log.key.clone(), fields: [].into() };
+        row.fields.extend(log.index.clone().map(|field| (Role::LastIndex, field)));
+        row.fields.extend(log.term.clone().map(|field| (Role::LastTerm, field)));
+        let changes = [
+            (Role::LastIndex, Value::Number(id.index.0.into())),
+            (Role::LastTerm, Value::Number(id.term.0.into())),
+        ];
+        let of = self.description.value_type(&log.table);
+        let bytes =
+            of.and_then(|of| row.write(&of, last.payload_bytes(), &changes, &Examples::default()));
+        let payload = bytes.map(Into::into).or(last.payload);
+        Some(Entry { index: id.index, term: id.term, payload, ..last })
+    }
+
+    pub fn has_leader_in_rows(&self) -> bool {
+        self.description.layout.log.leader.is_some()
+    }
+
+    /// A node that the application may vote for.
+    pub fn later_candidate(&self, lookup: Lookup<'_>) -> Candidate {
+        // Its 16 bytes may be a number, for which an application without a library passes the digits.
+        if self.description.library().is_none() && Update::new(self, lookup).lacks_byte_order() {
+            return Candidate::Bytes(u128::MAX.to_string().into_bytes().into());
+        }
+        let stored = self.state.hard.vote.clone().and_then(|vote| vote.candidate);
+        let is_empty = |it: &Candidate| matches!(it, Candidate::Bytes(bytes) if bytes.is_empty());
+        if let Some(candidate) = stored.filter(|it| !is_empty(it)) {
+            return candidate;
+        }
+        let is_declared = self.description.is_confirmed || self.description.is_corrected;
+        let vote = self.description.layout.fields(Role::Vote).next();
+        match vote.and_then(|(_, field)| field.steps.last()) {
+            Some(Step::Plain(form) | Step::Optional(form)) => match form {
+                Form::Bytes(len) => Candidate::Bytes(vec![b'n'; *len].into()),
+                // An empty row does not show whether it will have a name or a number.
+                Form::Rest if !is_declared => Candidate::Id(1),
+                Form::Text(_) | Form::Rest => Candidate::Bytes(b"node"[..].into()),
+                Form::Number(_) | Form::Unknown => Candidate::Id(1),
+            },
+            _ => Candidate::Id(1),
+        }
+    }
+}
