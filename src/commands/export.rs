@@ -9,7 +9,6 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args};
 
 use crate::keys::{Error, Selection, State};
-use crate::store::Level;
 use crate::store::servers::{listed, names};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputFormat, StoreArgs};
@@ -92,7 +91,7 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
             Selection::Prefix(arguments.spelling.bytes(&prefix.clone().unwrap_or_default())?)
         }
     };
-    let request = session.keys_request(&arguments.moment, selection, Level::Full)?;
+    let request = session.keys_request(&arguments.moment, selection)?;
     let opened = session.open_keys(node, request).map_err(|error| match error {
         Error::OtherServer => unsupported(session, arguments, None),
         error => for_keys(session, node, error),

@@ -9,7 +9,6 @@ use clap::Args;
 use data_encoding::BASE64;
 
 use crate::keys::{Content, Selection, State};
-use crate::store::Level;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, StoreArgs};
 use crate::ui::keys::{MomentArgs, SpellingArgs, before_deletion, for_keys};
@@ -55,8 +54,7 @@ fn get(
 ) -> Result<Result<(), Stopped>> {
     let (source, key) = (&arguments.source, arguments.spelling.bytes(&arguments.key)?);
     let failed = |error| for_keys(session, source, error);
-    let request =
-        session.keys_request(&arguments.moment, Selection::Key(key.clone()), Level::Quick)?;
+    let request = session.keys_request(&arguments.moment, Selection::Key(key.clone()))?;
     let opened = session.without_pipe(source)?.open_keys(source, request).map_err(failed)?;
     if let Content::Sizes(why) | Content::Kinds(why) = opened.reader.content {
         let sizes =

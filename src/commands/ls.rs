@@ -9,7 +9,6 @@ use clap::Args;
 use serde_json::Value;
 
 use crate::keys::{Content, KeySources, Record, Selection, State};
-use crate::store::Level;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputFormat, StoreArgs};
 use crate::ui::keys::{MomentArgs, SpellingArgs, for_keys};
@@ -56,7 +55,7 @@ pub fn run(session: &Session, arguments: &Ls) -> Result<Exit> {
     let prefix = &arguments.spelling.bytes(&arguments.prefix.clone().unwrap_or_default())?;
     let failed = |error| for_keys(session, &arguments.source, error);
     let selection = Selection::Prefix(prefix.clone());
-    let request = session.keys_request(&arguments.moment, selection, Level::Quick)?;
+    let request = session.keys_request(&arguments.moment, selection)?;
     let opened = session
         .without_pipe(&arguments.source)?
         .open_keys(&arguments.source, request)

@@ -11,7 +11,7 @@ use crate::keys::{Error, KeySources, Moment, Request, Selection, State};
 use crate::model::LogIndex;
 use crate::rewind::{self, Refusal};
 use crate::store::open::recognise;
-use crate::store::{Found, Level, OpenOptions, StoreError};
+use crate::store::{Found, OpenOptions, StoreError};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::layout_file::decoding;
@@ -71,13 +71,8 @@ impl Session {
         Ok(time)
     }
 
-    /// The job's request. `level` is for the check of a database.
-    pub fn keys_request(
-        &self,
-        given: &MomentArgs,
-        selection: Selection,
-        level: Level,
-    ) -> Result<Request> {
+    /// The job's request.
+    pub fn keys_request(&self, given: &MomentArgs, selection: Selection) -> Result<Request> {
         let moment = match (given.before, &given.until) {
             (Some(0), _) => {
                 return Err(Failure::new(Kind::Usage, "--before 0: the first entry has index 1")
@@ -88,7 +83,7 @@ impl Session {
             (None, None) => given.revision.map_or(Moment::End, Moment::Revision),
         };
         let (bases, live, scratch) = (given.base.clone(), self.live_options(), self.scratch_dir());
-        Ok(Request { moment, bases, level, live, scratch, ..Request::new(selection) })
+        Ok(Request { moment, bases, live, scratch, ..Request::new(selection) })
     }
 
     /// Opens the sources, and waits for a lock as long as the operator allows.

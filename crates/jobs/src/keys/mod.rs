@@ -108,7 +108,7 @@ impl Request {
     /// For the keys at the end of one source.
     pub fn new(selection: Selection) -> Request {
         let (bases, open, live) = Default::default();
-        let (moment, level, scratch) = (Moment::End, Level::Quick, std::env::temp_dir());
+        let (moment, level, scratch) = (Moment::End, Level::Full, std::env::temp_dir());
         Request { selection, moment, bases, level, open, live, scratch }
     }
 

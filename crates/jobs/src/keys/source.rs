@@ -18,8 +18,6 @@ use crate::store::servers::{SavedForm, all};
 use crate::store::{Found, Level, OpenError, Owner, Snapshots, StoreError};
 use crate::vfs::{Clock, FileKind, Fs};
 
-const UNCHECKED: &str = "the checksum of this large file was not verified";
-
 /// A source, and what its check has found or left out.
 struct Checked {
     input: Input,
@@ -189,7 +187,7 @@ fn open_state(
     let unopened = |it| rewind::Error::Source(path.to_owned(), Box::new(OpenError::from(it)));
     let lock = lock.transpose().map_err(unopened)?.flatten();
     let mut state = match found {
-        Ok(_) => database(request.level, fs, path, observer)?,
+        Ok(_) => database(fs, path, observer)?,
         Err(_) => folder(fs, path, observer)?,
     };
     if let Some(state) = &mut state {
@@ -201,7 +199,6 @@ fn open_state(
 
 /// An etcd store, or a saved copy of one. It is read even if it is damaged, because it may be the only one.
 fn database(
-    level: Level,
     fs: &Arc<dyn Fs>,
     path: &Path,
     observer: &mut dyn Observer,
@@ -209,14 +206,10 @@ fn database(
     let Some(found) = read_etcdctl_backup(fs.as_ref(), path)? else { return Ok(None) };
     let mut checked = Checked::from(Input::empty(fs, path));
     let store = SavedStore::open(fs.as_ref(), path)?;
-    if level.reads_whole(found.used_bytes) {
-        let verified = backup::verify(fs, path, Level::Full, observer)
-            .map_err(|error| rewind::Error::Archive(path.to_owned(), Box::new(error)))?;
-        let errors = verified.findings.iter().filter(|it| it.is_error());
-        checked.doubts.extend(errors.map(ToString::to_string).take(1));
-    } else if store.as_ref().is_some_and(SavedStore::has_checksum) {
-        checked.notes.push(UNCHECKED.to_owned());
-    }
+    let verified = backup::verify(fs, path, Level::Full, observer)
+        .map_err(|error| rewind::Error::Archive(path.to_owned(), Box::new(error)))?;
+    let errors = verified.findings.iter().filter(|it| it.is_error());
+    checked.doubts.extend(errors.map(ToString::to_string).take(1));
     let index = LogIndex(store.as_ref().map_or(0, SavedStore::applied));
     let kind = store.map_or(Kind::InPlace, |store| Kind::SavedStore(Box::new(store)));
     let files = Some(checked.input.files(path.to_owned(), kind));
