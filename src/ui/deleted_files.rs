@@ -152,6 +152,12 @@ impl<'d> Saving<'d> {
             pause += ". Act at once, because a server may exit by itself when it misses its files";
         }
         pause += ". If the files were deleted by mistake, do not terminate the process; pause it instead";
+        if self.deleted.files.iter().any(|file| file.is_put_back && file.is_replaced) {
+            pause = format!(
+                "if you have replaced the files on purpose, stop the server and start it again, which loses \
+                 all writes that only the old files have. Otherwise {pause}"
+            );
+        }
         steps.push(Step::both(pause, self.after_snapshot(format!("kill -STOP {processes}"))));
         steps.push(Step::both("copy every deleted file", self.copy_command()));
         steps.push(self.putting_back());

@@ -191,8 +191,23 @@ fn a_deleted_state_beside_an_intact_log_is_saved() {
     let case = application();
     let _process = Process::with(&case, "3<>node/log.redb 4<>node/sm.redb");
     case.remove("node/sm.redb");
-    follow(&case, &case.report(0, "verify --live node"));
+    follow(&case, &case.report(1, "verify --live node"));
     assert_restored(&case, "log.redb sm.redb");
+}
+
+#[test]
+fn a_log_that_was_replaced_under_its_server_is_not_sound_and_is_not_changed() {
+    let case = application();
+    let _process = Process::with(&case, "3<>node/log.redb");
+    case.run(0, "cp original/log.redb node/incoming; mv node/incoming node/log.redb");
+    case.says("backup --live --quiet node node.tar.gz", 3, &["was replaced"]);
+    case.says("verify node.tar.gz", 1, &["was replaced"]);
+    case.says("verify --live node", 1, &["on purpose"]);
+    case.says("verify --live --output prometheus node", 1, &["raftlog_sound{path=\"node\"} 0"]);
+    case.says("migrate node --to fastlog --in-place", 12, &["was replaced"]);
+    case.run(0, "diff -r original node");
+    follow(&case, &case.json("verify node"));
+    case.out("verify node");
 }
 
 #[test]

@@ -79,6 +79,9 @@ pub(super) fn prepare(
 
     source.add_special_files(real.as_ref(), &special, selection.live.is_some());
     source.findings.merge(findings);
+    if node.copy.is_none() {
+        source.add_deleted_files(disk.as_ref());
+    }
     if is_files_only {
         source.findings.extend(files_only::doubts(real.as_ref(), path, &source.list));
     }

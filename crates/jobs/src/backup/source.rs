@@ -18,6 +18,7 @@ use crate::backup::missing_state::excluded_fault;
 use crate::backup::special_files::{OnDisk, SpecialFiles};
 use crate::backup::state::{has_removed_entries, is_trimmed};
 use crate::backup::{Error, Scope, io_error};
+use crate::live::deleted::stores_in_use;
 use crate::migrate::layout_file::confirmed_in;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, Severity};
@@ -59,6 +60,8 @@ pub(super) struct LockedSource {
     stores: Vec<Result<OpenStore, Verdict>>,
     /// The error for Raft state that the log needs, but that lies outside the source.
     left_out: Option<Finding>,
+    /// The errors for files that were replaced or deleted while the server still writes to them.
+    deleted: Findings,
     /// The Raft state that is excluded in whole or in part.
     pub excluded: Vec<PathBuf>,
     /// What is packed of an application's node.
@@ -122,6 +125,7 @@ pub(super) fn lock(
         logs,
         stores,
         left_out,
+        deleted: Findings::default(),
         excluded: Vec::new(),
         scope: None,
         purged_note: None,
@@ -150,6 +154,7 @@ pub(super) fn list_only(fs: &dyn Fs, path: &Path, wording: Wording) -> Result<Lo
         logs: Vec::new(),
         stores: Vec::new(),
         left_out: None,
+        deleted: Findings::default(),
         excluded: Vec::new(),
         scope: None,
         purged_note: None,
@@ -233,6 +238,16 @@ impl LockedSource {
         paths.extend(unlisted.iter().map(|below| self.root.join(below)));
         self.special = on_disk.special_files(paths, &reversed, &self.list);
         self.findings.merge(std::mem::take(&mut self.special.findings));
+    }
+
+    /// Records the files that the server uses in place of the packed ones. `disk` shows the real source.
+    pub fn add_deleted_files(&mut self, disk: &dyn Fs) {
+        let log = self.description.as_ref().map(|description| description.store.as_path());
+        for mut fault in stores_in_use(disk, &self.path, log) {
+            fault.tell(self.wording);
+            self.findings.push(fault.clone().as_severity(Severity::Warning));
+            self.deleted.push(fault);
+        }
     }
 
     /// Records what is packed of an application's node. `real` also shows the `excluded` paths.

@@ -10,7 +10,9 @@ use crate::change::files::{exists, failed, files_below};
 use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
+use crate::live::deleted::stores_in_use;
 use crate::rehearsal;
+use crate::store::journal::resolved;
 use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{OpenStore, StoreError};
@@ -64,7 +66,26 @@ impl<'c> Lease<'c> {
             _claim: claim,
         };
         lease.lock(watched.iter().map(PathBuf::as_path))?;
+        lease.refuse_replaced_files(&watched)?;
         Ok(lease)
+    }
+
+    /// A server whose files were replaced under it holds no lock on the new ones.
+    fn refuse_replaced_files(&self, watched: &[PathBuf]) -> Result<(), StoreError> {
+        let fs = self.node.fs.as_ref();
+        for finding in stores_in_use(fs, &self.node.home, self.node.present_log()) {
+            let Some(file) = finding.file() else { continue };
+            // The directory of a log may have the files of other programs too.
+            if watched.iter().any(|path| file.starts_with(resolved(fs, path))) {
+                return Err(StoreError::Refused {
+                    path: file.to_owned(),
+                    what: finding.facts.to_string(),
+                    next_step: "save the open file or stop that process, and repeat this command"
+                        .to_owned(),
+                });
+            }
+        }
+        Ok(())
     }
 
     /// The node.

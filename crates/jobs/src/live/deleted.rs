@@ -5,7 +5,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::model::remedy::{Precaution, Remedy};
+use crate::model::{Code, Finding, Severity};
 use crate::store::node_files::{IMMUTABLE_SNAPSHOTS, LOG_DIR, LOG_FILE, may_lead_to_node};
+use crate::store::place_of;
 use crate::store::servers::{Owner, all, owner_of_directory};
 use crate::store::target::{CHANGES_FOLDER, placeholder};
 use crate::vfs::os::{DeletedDescriptor, OsFs, deleted_descriptors};
@@ -52,6 +55,38 @@ impl DeletedFile {
     fn may_be_in_use(&self) -> bool {
         self.is_written && self.is_binary && !may_be_purged(&self.path)
     }
+
+    /// Whether a server keeps its log or its state in this file.
+    fn is_store_in_use(&self) -> bool {
+        self.is_put_back && self.is_store && self.may_be_in_use()
+    }
+
+    fn finding(&self) -> Finding {
+        let pid = self.pid;
+        let fate = if self.is_replaced { "replaced" } else { "deleted" };
+        let found = format!(
+            "this file was {fate}, but process {pid} still writes to the old one. Those writes are lost \
+             when that process exits"
+        );
+        Finding::note(Code::MISSING_FILES, found)
+            .as_severity(Severity::Error)
+            .at(place_of(&self.path))
+            .with_precaution(Precaution::KeepRunning)
+            .with_remedy(Remedy::SaveOpenFiles { pid, file: None })
+    }
+}
+
+/// An error for each log or state file of `node` that its server uses, but that is no longer at its path.
+/// `log` is the log of the node, which may be on another disk.
+pub(crate) fn stores_in_use(fs: &dyn Fs, node: &Path, log: Option<&Path>) -> Vec<Finding> {
+    let identity = |fs: &dyn Fs| fs.metadata(node).ok().map(|found| found.identity);
+    // No process has the files of a simulated disk.
+    if identity(fs) != identity(&OsFs) {
+        return Vec::new();
+    }
+    let real_log = log.and_then(|log| fs.canonicalize(log).ok());
+    let Some(deleted) = DeletedFiles::of(node, real_log.as_deref()) else { return Vec::new() };
+    deleted.files.iter().filter(|file| file.is_store_in_use()).map(DeletedFile::finding).collect()
 }
 
 /// All deleted files of a node that are still open.
@@ -113,7 +148,7 @@ impl DeletedFiles {
     pub fn are_needed(&self, remains: Remains) -> bool {
         let mut files = self.files.iter().filter(|file| file.is_put_back);
         files.any(|file| match remains {
-            Remains::MayBeSound => file.is_store && file.may_be_in_use(),
+            Remains::MayBeSound => file.is_store_in_use(),
             Remains::Damaged => file.is_binary || file.is_store,
             Remains::NoLog => file.is_store,
         })

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use crate::backup::{self, Spooled};
 use crate::event::Observer;
-use crate::live;
+use crate::live::{self, deleted::stores_in_use};
 use crate::model::GroupId;
 use crate::source::NamedSource;
 use crate::store::{Found, Level, OpenOptions, target};
 use crate::verify::check::{Check, holds_directory};
-use crate::verify::{Problem, Report};
+use crate::verify::{Answer, Problem, Report};
 use crate::vfs::{Clock, Fs, is_file_system_folder};
 
 /// A check as an operator asks for it.
@@ -89,11 +89,28 @@ impl Request {
                 Ok(source) => source,
                 Err(error) => return Report { problem: Some(error.into()), ..Report::default() },
             };
-        *fs = source.fs;
+        let disk = std::mem::replace(fs, source.fs);
         let mut check = Check { request: self, fs, clock, path, observer };
         let mut report = Report::default();
         let result = check.check_path(source.found, &mut report);
-        check.finish(report, result)
+        let mut report = check.finish(report, result);
+        self.check_deleted_files(disk.as_ref(), path, &mut report);
+        report
+    }
+
+    /// Files that were replaced under a running server may be sound, but they lack its latest writes. A check
+    /// before a start is about the files at the path alone.
+    fn check_deleted_files(&self, disk: &dyn Fs, path: &Path, report: &mut Report) {
+        let is_of_node = report.node.is_some() && report.archive.is_none();
+        if !is_of_node || self.is_preview || self.before_start {
+            return;
+        }
+        let log = report.description().map(|found| found.store.as_path());
+        let deleted = stores_in_use(disk, path, log);
+        if !deleted.is_empty() {
+            report.start.take_if(|start| start.answer == Answer::Yes);
+            report.add(deleted.into_iter().collect());
+        }
     }
 
     /// Checks the archive in `stream`.

@@ -28,6 +28,9 @@ impl LockedSource {
         let mut verdicts = self.verify_logs(examiner, observer)?;
         let is_damaged = verdicts.iter().any(Verdict::is_damaged);
         verdicts.extend(self.judge_missing_state(fs, is_damaged));
+        if !self.deleted.is_sound() {
+            verdicts.push(Verdict::of(Level::Full, &self.deleted));
+        }
         if !self.is_alone {
             verdicts.extend(self.verify_state_machines(shared, observer)?);
         }
