@@ -98,9 +98,8 @@ pub(super) fn note_scope(
     done: &backup::Packed,
     answer: &mut Answer<BackupResult>,
 ) {
-    let is_note = |finding: &Finding| {
-        finding.code == Code::GAP_AFTER_SNAPSHOT && finding.severity == Severity::Info
-    };
+    let is_note =
+        |finding: &Finding| finding.code == Code::GAP_AFTER_SNAPSHOT && finding.place.is_none();
     let has_files_beside = done.description.store == done.description.path
         && done.provenance.scope.as_ref().is_some_and(|scope| !scope.left_out.is_empty());
     if !has_files_beside || !done.findings.iter().any(is_note) {

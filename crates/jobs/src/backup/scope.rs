@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, Manifest};
+use crate::backup::state::{has_no_snapshot_of_start, has_removed_entries};
 use crate::backup::{begins_as_backup, is_named_as_tar};
 use crate::model::{Code, Finding, Severity};
 use crate::store::fastlog::ANCHOR_FILE;
 use crate::store::journal::resolved;
 use crate::store::node_files::may_hold_state;
 use crate::store::servers::may_be_application;
-use crate::store::{Format, OpenStore, Owner};
+use crate::store::{Format, OpenStore, Owner, Store};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log may lie in a directory with any number of other files.
@@ -103,9 +104,18 @@ impl Scope {
         may_be_application(format, server).then(|| Scope { log_only, ..Scope::default() })
     }
 
-    /// The note for a log from which the application cannot rebuild what was left out.
-    pub(super) fn note_on_state(&self, is_purged: bool) -> Option<Finding> {
-        let found = if is_purged {
+    /// The finding for a `log` from which the application cannot rebuild what was left out. It is a warning if
+    /// the backup leaves out files, and has no place that could hold the state. Otherwise it is a note.
+    pub(super) fn finding_about_state(&self, log: &dyn Store) -> Option<Finding> {
+        let may_have_state = !self.log_only || !log.other_contents().is_empty();
+        if !may_have_state && !self.left_out.is_empty() && has_no_snapshot_of_start(log) {
+            let found = "the log is purged, and this backup leaves out the files beside it, so the node \
+                cannot start from it. Add --alone if the application's state is backed up separately";
+            return Some(
+                Finding::note(Code::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Warning),
+            );
+        }
+        let found = if has_removed_entries(log) {
             "the log is purged, so the node also needs the application's state, which this backup \
              may lack"
         } else {

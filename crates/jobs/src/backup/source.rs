@@ -16,7 +16,7 @@ use crate::backup::files_only::refuse_locked;
 use crate::backup::manifest::Verdict;
 use crate::backup::missing_state::excluded_fault;
 use crate::backup::special_files::{OnDisk, SpecialFiles};
-use crate::backup::state::{has_removed_entries, is_trimmed};
+use crate::backup::state::is_trimmed;
 use crate::backup::{Error, Scope, io_error};
 use crate::live::deleted::stores_in_use;
 use crate::migrate::layout_file::confirmed_in;
@@ -255,8 +255,9 @@ impl LockedSource {
         let Some(Ok(log)) = self.stores.first() else { return };
         self.scope = Scope::of(real, &self.path, log, &self.list, excluded);
         if self.left_out.is_none() && !self.is_alone && is_trimmed(log.store.as_ref()) {
-            let is_purged = has_removed_entries(log.store.as_ref());
-            self.purged_note = self.scope.as_ref().and_then(|scope| scope.note_on_state(is_purged));
+            let store = log.store.as_ref();
+            self.purged_note =
+                self.scope.as_ref().and_then(|scope| scope.finding_about_state(store));
         }
     }
 

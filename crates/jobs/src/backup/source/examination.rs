@@ -71,10 +71,14 @@ impl LockedSource {
     /// The verdicts on the Raft state that the archive lacks. `is_damaged` is whether the packed files
     /// have failed their verification.
     fn judge_missing_state(&mut self, fs: &dyn Fs, is_damaged: bool) -> Vec<Verdict> {
+        let mut verdicts = Vec::new();
         // Damage may hide the first entries of a log that was never purged.
         if let Some(note) = self.purged_note.take()
             && !is_damaged
         {
+            if note.severity == Severity::Warning {
+                verdicts.push(Verdict::of(Level::Full, &[note.clone()].into_iter().collect()));
+            }
             self.findings.push(note);
         }
         // Old snapshots may be excluded without harm, so excluded state counts as needed only if
@@ -82,7 +86,8 @@ impl LockedSource {
         let is_needed = is_damaged;
         let excluded = if is_needed { self.warn_of_excluded(is_needed) } else { None };
         let missing = self.left_out.clone().into_iter().chain(excluded);
-        missing.map(|finding| Verdict::of_lack(fs, finding)).collect()
+        verdicts.extend(missing.map(|finding| Verdict::of_lack(fs, finding)));
+        verdicts
     }
 
     /// Checks the state machine beside each log, and records in the scope whether it was checked.
