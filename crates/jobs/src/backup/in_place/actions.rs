@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::archive::BLOCK_BYTES;
 use crate::backup::file_list::is_database;
 use crate::backup::in_place::Unpacked;
+use crate::backup::in_place::later_files::JOURNALS;
 use crate::backup::in_place::place::Place;
 use crate::backup::links::target_inside;
 use crate::change::{Node, OriginalFiles, replace_with_placeholder};
@@ -16,6 +17,7 @@ use crate::model::change::Action;
 use crate::model::{Code, Finding, Findings, IoError, Severity};
 use crate::store::fastlog::ANCHOR_FILE;
 use crate::store::node_files::{Role, is_reserved, is_text_log};
+use crate::store::open::app_files::is_sqlite;
 use crate::store::target::{Ownership, wal_placeholder};
 use crate::store::{Format, StoreError, place_of};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
@@ -162,7 +164,10 @@ impl Walk<'_> {
                 let is_socket = fs.metadata(&other).is_ok_and(|it| it.kind == FileKind::Other);
                 let is_unrelated =
                     || is_socket || place.is_of_application(&other) || is_text_log(fs, &other);
-                if place.files.is_raft_state(&other) || (is_state && !is_unrelated()) {
+                if place.files.is_raft_state(&other)
+                    || (is_state && !is_unrelated())
+                    || self.is_journal_of_database_in(new, &other)
+                {
                     self.set_aside(other);
                 } else {
                     self.actions.unmatched.push(other);
@@ -175,6 +180,14 @@ impl Walk<'_> {
             self.install(new, at, is_state, old.is_some());
         }
         Ok(())
+    }
+
+    /// Whether `file` is a journal of a database in the backup's directory `dir`. SQLite would apply it to the
+    /// restored database, and so corrupt that.
+    fn is_journal_of_database_in(&self, dir: &Path, file: &Path) -> bool {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        let mut databases = JOURNALS.iter().filter_map(|ending| name.strip_suffix(ending));
+        databases.any(|database| is_sqlite(self.backup, &dir.join(database)))
     }
 
     /// Whether the backup's `new` belongs behind `link`. That includes the state machine of an application,

@@ -1,6 +1,5 @@
-//! Decides on the files of an application that its backup lacks. A later file may not fit the restored ones:
-//! SQLite applies a later write-ahead log to the restored database. But raftlog cannot tell such a file from
-//! the operator's own, so it leaves the node only with consent.
+//! Decides on the files of an application that its backup lacks. A later file may not fit the restored ones.
+//! But raftlog cannot tell such a file from the operator's own, so it leaves the node only with consent.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +18,7 @@ use crate::store::place_of;
 use crate::vfs::Fs;
 
 /// What SQLite appends to the name of a database.
-const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
+pub(super) const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// Whether the node with the log `own` may have run since its `backup` was made.
 pub(super) fn may_have_run(node: &Node, own: Option<&ReadLog>, backup: &ReadLog) -> bool {
