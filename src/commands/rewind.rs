@@ -7,7 +7,7 @@ use clap::{ArgGroup, Args};
 use crate::change::{Change, Changed};
 use crate::inspect::UtcTime;
 use crate::model::{IndexRange, LogIndex, Severity};
-use crate::rewind::{Cut, Error, Refusal, Request, Rewound, WarningKind};
+use crate::rewind::{Cut, Error, Refusal, Request, Rewound};
 use crate::store::OpenOptions;
 use crate::ui::changing::InPlace;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -270,8 +270,7 @@ fn prepare(
 fn report(session: &Session, arguments: &Rewind, rewound: &Rewound, answer: &mut Answer<Rewound>) {
     let node = &arguments.node;
     answer.text = text(rewound, node, session.out);
-    // A node that needs a base has often lost the state that could prove it.
-    let warns = rewound.warnings.iter().any(|it| it.kind != WarningKind::UnprovenBase);
+    let warns = !rewound.warnings.is_empty();
     let worst = rewound.findings.worst().max(warns.then_some(Severity::Warning));
     (answer.is_plan, answer.exit) =
         (arguments.target_args.dry_run, exit_for_severity(worst, false));

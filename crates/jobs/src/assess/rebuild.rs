@@ -12,7 +12,7 @@ use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
 use crate::repair::UnusedKind;
 use crate::rewind::input::{Input, Opening};
-use crate::rewind::{self, Cut, Purpose, Refusal, Rescue, Rewound};
+use crate::rewind::{self, Cut, Purpose, Refusal, Rescue, Rewound, WarningKind};
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::servers::Voters;
 use crate::store::snapshots::ends_mix_up;
@@ -315,8 +315,14 @@ fn fix_of(rebuild: Rebuild, hidden: Losses) -> Fix {
     let mut consent = hidden.and(rebuild.planned.as_ref().map_or(Losses::NONE, Rewound::losses));
     consent.entries |= rebuild.last < rebuild.rescue.last;
     let loss = Cost::of_change(consent, Voters::Sole, vec![Lost::After(rebuild.last)]);
+    let mut conditions = procedures::unless_grown(consent);
+    for warning in rebuild.planned.iter().flat_map(|planned| &planned.warnings) {
+        if warning.kind == WarningKind::UnprovenBase {
+            conditions.push(warning.message.clone());
+        }
+    }
     Fix {
-        conditions: procedures::unless_grown(consent),
+        conditions,
         is_cure: true,
         uses_bases: rebuild.uses_bases,
         ..Fix::new("rebuild", Means::Rebuild(Box::new(rebuild)), loss)

@@ -255,7 +255,8 @@ impl Rewound {
                 && plan.purpose != Purpose::Recovery,
             hidden: match chain.node.damage.iter().any(|it| it.code == Code::OLDER_COMMIT) {
                 true => Losses::ALL,
-                false if plan.may_lack_end() => Losses::ENTRIES,
+                // A base from another history lacks writes of this node.
+                false if plan.may_lack_end() || plan.unproven_base().is_some() => Losses::ENTRIES,
                 false => Losses::NONE,
             },
         })

@@ -34,7 +34,7 @@ pub enum WarningKind {
     LogEndsEarly,
     /// The node has keys that the saved state, from which the copy is made, cannot hold.
     UnsavedKeys,
-    /// The node has no state with which the base could be compared. This kind alone leaves the exit code at 0.
+    /// The node has no state with which the base could be compared.
     UnprovenBase,
 }
 
