@@ -15,6 +15,7 @@ use crate::store::open::{kept_beside, kept_log};
 use crate::ui::changing::{failure, refusal, step_to_accept};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LossArgs, StoreArgs};
+use crate::ui::later_writes;
 use crate::ui::opening::source_at;
 use crate::ui::quote::new_path;
 use crate::ui::report::changed::imported_words;
@@ -201,6 +202,11 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
         }
         gate::Error::OnlySnapshot { .. } => Failure::new(Kind::Loss, message).hints([
             Step::say("start the application, check that it has its data, and repeat this command after it has written further entries"),
+            elsewhere,
+            step_to_accept(Losses::ENTRIES, &context),
+        ]),
+        gate::Error::LaterWrites(script) => Failure::new(Kind::Loss, message).hints([
+            later_writes::reminder(&script),
             elsewhere,
             step_to_accept(Losses::ENTRIES, &context),
         ]),

@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
-use crate::assess::{Assessment, LaterWrites, Request};
+use crate::assess::{Assessment, Request};
 use crate::backup::Foreign;
 use crate::change::Node;
+use crate::change::later_writes_script;
 use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_discard};
 use crate::commands::verify::{Verify, failure};
 use crate::commands::{compact, compare};
@@ -513,7 +514,7 @@ fn steps_after_change(session: &Session, path: &Path, report: &Report) -> Vec<St
         conditions.map(|say| Step { is_routine, ..Step::say(say).escaped() }).collect();
     if let Some(change) = node.last_change()
         && report.node.is_some()
-        && let Some(script) = LaterWrites::script_of(fs, change)
+        && let Some(script) = later_writes_script(fs, change)
     {
         steps.push(later_writes::reminder(&script));
     }

@@ -5,15 +5,13 @@ use std::path::{Path, PathBuf};
 
 use crate::assess::Request;
 use crate::change::Lease;
+use crate::change::later_writes::SCRIPT;
 use crate::event::Observer;
 use crate::keys::{self, Restored, Selection};
 use crate::model::{IoError, LogIndex};
 use crate::rewind;
 use crate::store::StoreError;
-use crate::store::journal::Recorded;
-use crate::vfs::{Fs, OpenMode, parent_of};
-
-const SCRIPT: &str = "later-writes.sh";
+use crate::vfs::{OpenMode, parent_of};
 
 /// What has become of the writes after a hole.
 #[derive(Debug)]
@@ -29,14 +27,6 @@ pub enum LaterWrites {
     },
     /// They could not be saved, for this reason. The old files still have them.
     Unsaved(String),
-}
-
-impl LaterWrites {
-    /// The script that `change` has saved.
-    pub fn script_of(fs: &dyn Fs, change: &Recorded) -> Option<PathBuf> {
-        let mut scripts = change.journal.work_dirs.iter().map(|dir| dir.join(SCRIPT));
-        scripts.find(|script| fs.metadata(script).is_ok())
-    }
 }
 
 impl Request {

@@ -17,6 +17,7 @@ mod files;
 mod imported;
 mod installation;
 mod inventory;
+pub(crate) mod later_writes;
 mod lease;
 mod links;
 mod node;
@@ -53,6 +54,7 @@ pub(crate) use recorded_modes::{OriginalFiles, RestoredNode};
 pub use recorded_modes::{RecordedAttributes, RecordedModes};
 
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};
+pub use later_writes::later_writes_script;
 pub use lease::Lease;
 pub(crate) use node::place_of_log;
 pub use node::{Log, Node};

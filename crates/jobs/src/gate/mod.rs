@@ -127,6 +127,11 @@ pub enum Error {
         in_groups(groups)
     )]
     OnlySnapshot { number: u64, command: String, groups: Vec<GroupId> },
+    #[error(
+        "{} has not run to its end, so the old files may have the only copy of the writes after the damage",
+        .0.display()
+    )]
+    LaterWrites(PathBuf),
 }
 
 /// Ends a message about these `groups`, if they have names.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::change::later_writes::{has_run, later_writes_script};
 use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_at, kept_bytes};
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
@@ -303,8 +304,8 @@ impl Gate<'_> {
     /// groups that only these files have, because the application has removed them.
     ///
     /// # Errors
-    /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy`, `NotContinued` or `OnlySnapshot`, or
-    /// if a file cannot be read.
+    /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy`, `NotContinued`, `OnlySnapshot` or
+    /// `LaterWrites`, or if a file cannot be read.
     pub fn check_deletion(
         &self,
         node: &Node,
@@ -347,6 +348,7 @@ impl Gate<'_> {
         if self.allowed.entries || !changes.iter().any(|it| has_old_files(&it)) {
             return Ok(Vec::new());
         }
+        self.require_later_writes(node, changes)?;
         let fs = if is_running {
             let source =
                 NamedSource::open(self.fs, self.clock, self.path, self.open, Some(live), observer);
@@ -387,6 +389,21 @@ impl Gate<'_> {
             }
         }
         Ok(Vec::from_iter(history.gone))
+    }
+
+    /// The consent to a repair does not cover the intact writes that it has saved for later.
+    fn require_later_writes(&self, node: &Node, changes: &[Recorded]) -> Result<(), Error> {
+        let fs = self.fs.as_ref();
+        for change in changes {
+            let is_in_effect = change.status == Status::Applied && node.undoing(change).is_none();
+            if is_in_effect
+                && let Some(script) = later_writes_script(fs, change)
+                && !has_run(fs, &script)
+            {
+                return Err(Error::LaterWrites(script));
+            }
+        }
+        Ok(())
     }
 
     /// Fails if the log at `path` has errors. A log that a running server has locked is not checked.

@@ -75,6 +75,8 @@ finish() {
     trap - EXIT
     echo "$written written, $existing already there, $skipped skipped, $failed failed, $missing still missing"
     [ $# = 0 ] || echo "$1" >&2
+    # Until this file exists, the old files of a repair cannot be discarded.
+    [ -z "$progress" ] || [ $((failed + missing + $#)) != 0 ] || : > "$progress.complete"
     exit $((failed + missing + $# > 0))
 }
 

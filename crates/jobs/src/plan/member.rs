@@ -3,7 +3,8 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use crate::assess::{self, Assessment, Kind, LaterWrites};
+use crate::assess::{self, Assessment, Kind};
+use crate::change::later_writes_script;
 use crate::change::{Node, place_of_log};
 use crate::compare::nodes::{Compared, Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
@@ -228,7 +229,7 @@ impl Planner<'_> {
                 ahead: PathBuf::from(&newest.path),
             });
         }
-        let script = LaterWrites::script_of(self.fs.as_ref(), &change);
+        let script = later_writes_script(self.fs.as_ref(), &change);
         Some(Plan::Prepared { node: path.to_owned(), steps: change.journal.conditions, script })
     }
 
