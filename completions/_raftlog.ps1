@@ -608,6 +608,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--redb-file-pattern', '--redb-file-pattern', [CompletionResultType]::ParameterName, 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--unnamed', '--unnamed', [CompletionResultType]::ParameterName, 'Only the unnamed group, in a store that also has named groups')
+            [CompletionResult]::new('--state', '--state', [CompletionResultType]::ParameterName, 'Show the values of a state key that differs, which may be secret')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work on a live copy while the server runs')
             [CompletionResult]::new('--alone', '--alone', [CompletionResultType]::ParameterName, 'Read the log alone, without the snapshots and other files next to it')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json, or for jsonl if entries or records are listed')

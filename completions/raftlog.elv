@@ -590,6 +590,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --redb-file-pattern 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group'
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
             cand --unnamed 'Only the unnamed group, in a store that also has named groups'
+            cand --state 'Show the values of a state key that differs, which may be secret'
             cand --live 'Work on a live copy while the server runs'
             cand --alone 'Read the log alone, without the snapshots and other files next to it'
             cand --json 'Short for --output json, or for jsonl if entries or records are listed'

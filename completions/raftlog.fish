@@ -1727,6 +1727,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l color -d 'When 
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l state -d 'Show the values of a state key that differs, which may be secret'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Read the log alone, without the snapshots and other files next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'

@@ -39,6 +39,9 @@ pub struct Diff {
     #[arg(value_parser = any_field(), hide_possible_values = true)]
     #[arg(value_hint = clap::ValueHint::Other)]
     pub ignore: Vec<String>,
+    /// Show the values of a state key that differs, which may be secret
+    #[arg(long)]
+    pub state: bool,
     #[command(flatten)]
     pub live: LiveArgs,
     #[command(flatten)]
@@ -85,6 +88,7 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
         group: arguments.group.chosen(),
         index: arguments.index.unwrap_or(Selection::Between(start.map(|index| index.0), None)),
         ignore: arguments.ignore.clone(),
+        shows_values: arguments.state,
     };
     let mut outcome =
         compare::diff(a.store.as_ref(), b.store.as_ref(), &options, &mut session.watch())

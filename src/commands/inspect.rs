@@ -343,7 +343,14 @@ fn show_overview(
             || identity.evidence == Evidence::Vote && has_peers;
         source.evidence.push(identity.why);
     }
-    let (overview, findings) = (outcome.overview, outcome.findings);
+    let (mut overview, findings) = (outcome.overview, outcome.findings);
+    // A known server keeps only Raft's own values in these keys.
+    let is_of_server = opened.description.server().is_some_and(|server| server.is_known);
+    if view != View::State && !is_of_server {
+        for group in &mut overview.groups {
+            group.hide_stable_values();
+        }
+    }
     let is_verbose = session.flags.messages.verbose;
     answer.text = match view {
         View::Stats => {
@@ -363,8 +370,7 @@ fn show_overview(
             overview::text_with_gaps(view, &log, shown, &findings, session.out, is_verbose)
         }
     };
-    let shows_keys = view == View::State || session.flags.output.is_json();
-    if shows_keys && !session.flags.messages.quiet && has_data_in_keys(&opened) {
+    if view == View::State && !session.flags.messages.quiet && has_data_in_keys(&opened) {
         tell(SHOWS_CONTENTS);
     }
     let level = opened.store.durability();

@@ -209,6 +209,8 @@ impl StateFields {
 pub struct StateDifference {
     /// The part.
     pub field: Field,
+    /// The stable key, if the part is one.
+    pub key: Option<Vec<u8>>,
     /// Its value in the first state, if there is one.
     pub a: Option<String>,
     /// Its value in the second state, if there is one.
@@ -221,7 +223,7 @@ impl LogState {
         let mut found = Vec::new();
         let mut compare = |field: Field, a: Option<String>, b: Option<String>| {
             if a != b {
-                found.push(StateDifference { field, a, b });
+                found.push(StateDifference { field, key: None, a, b });
             }
         };
         let part = |name: &str| Field::State(name.to_owned());
@@ -277,6 +279,7 @@ fn stable_differences(a: &LogState, b: &LogState, stable_form: bool) -> Vec<Stat
         .filter(|key| !same(key))
         .map(|key| StateDifference {
             field: Field::State(String::from_utf8_lossy(key).into_owned()),
+            key: Some(key.clone()),
             a: a.stable.get(key).map(stable_text),
             b: b.stable.get(key).map(stable_text),
         })

@@ -599,7 +599,7 @@ impl Member<'_> {
             Some(bounds) => Selection::Between(Some(bounds.first().0), None),
             None => Selection::ALL,
         };
-        let options = compare::Options { group: None, index, ignore: Vec::new() };
+        let options = compare::Options { index, ..compare::Options::default() };
         let outcome =
             compare::diff(old.as_ref(), new.as_ref(), &options, &mut self.session.watch());
         Some(outcome.ok()?.difference.identical)

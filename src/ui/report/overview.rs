@@ -453,7 +453,7 @@ fn state_text(group: &GroupView, not_read: NotRead, paint: Paint) -> String {
             (None, Some(text)) => format!("\"{}\"", words::escaped(text)),
             (None, None) => "-".to_owned(),
         };
-        grid.row([words::escaped(key), readable, value.hex.clone()]);
+        grid.row([words::escaped(key), readable, value.hex.clone().unwrap_or_default()]);
     }
     text + &grid.render(paint, "  ")
 }

@@ -12,6 +12,8 @@ pub(super) struct ComparedFields {
     pub(super) state: StateFields,
     /// Whether the terms of the entries are known in both stores.
     pub(super) has_terms: bool,
+    /// See [`Options::shows_values`](crate::compare::Options::shows_values).
+    pub(super) shows_values: bool,
     /// Ignored names that have no flag in `entry` or `state`: `presence`, `state` and
     /// `state:<key>`.
     ignored: Vec<String>,
@@ -34,6 +36,7 @@ impl ComparedFields {
             entry: EntryFields::MEANING,
             state: StateFields::MEANING,
             has_terms: true,
+            shows_values: false,
             ignored: Vec::new(),
             both_hold_any_key: a.holds.stable_keys && b.holds.stable_keys,
             not_comparable: Vec::new(),

@@ -204,11 +204,22 @@ impl Differ<'_> {
         let difference = match (&state_a.0, &state_b.0) {
             (Some(a), Some(b)) => {
                 let all = a.differences(b, &self.fields.state);
-                all.into_iter().find(|difference| self.fields.is_compared(difference))
+                let mut first =
+                    all.into_iter().find(|difference| self.fields.is_compared(difference));
+                if !self.fields.shows_values
+                    && let Some(difference) = &mut first
+                    && let Some(key) = &difference.key
+                    && !a.repeats_hard_state(key)
+                {
+                    difference.a = a.stable.get(key).map(|value| digest(&value.bytes));
+                    difference.b = b.stable.get(key).map(|value| digest(&value.bytes));
+                }
+                first
             }
             (a, b) if self.fields.ignores_presence() || (a.is_none() && b.is_none()) => None,
             (a, b) => Some(StateDifference {
                 field: Field::Presence,
+                key: None,
                 a: a.is_some().then(|| "the group".to_owned()),
                 b: b.is_some().then(|| "the group".to_owned()),
             }),
@@ -225,12 +236,13 @@ impl Differ<'_> {
     }
 }
 
+/// Stands for `bytes`, which may be secret.
+fn digest(bytes: &[u8]) -> String {
+    format!("{} bytes, sha256 {}", bytes.len(), Sha::of(&[bytes]))
+}
+
 /// The value of a field, as it is printed. Binary data is printed as its size and digest.
 fn field_text(entry: &EntryRef<'_>, field: &Field, has_term: bool) -> Option<String> {
-    let digest = |bytes: &[u8]| {
-        let digest = Sha::of(&[bytes]);
-        format!("{} bytes, sha256 {digest}", bytes.len())
-    };
     match field {
         Field::Term => Some(entry.term.to_string()),
         Field::Kind => Some(match entry.kind_code {

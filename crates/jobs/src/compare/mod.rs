@@ -65,11 +65,13 @@ pub struct Options {
     /// `presence`, `state:<key>`, or `state` for all of the state. Leaving out `presence` ignores
     /// the entries that only one store has.
     pub ignore: Vec<String>,
+    /// Whether a stable key that differs is shown with its values, instead of their sizes and digests.
+    pub shows_values: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Options { group: None, index: Selection::ALL, ignore: Vec::new() }
+        Options { group: None, index: Selection::ALL, ignore: Vec::new(), shows_values: false }
     }
 }
 
@@ -189,6 +191,7 @@ pub fn diff(
     let a = rollback_a.as_ref().map_or(a, |view| view);
     let b = rollback_b.as_ref().map_or(b, |view| view);
     let mut fields = ComparedFields::new(a.profile(), b.profile(), &options.ignore)?;
+    fields.shows_values = options.shows_values;
     let has_terms = stored.into_iter().all(has_known_terms);
     if !has_terms {
         fields.leave_out_terms();

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::archive::Sha;
 use crate::inspect::UtcTime;
 use crate::model::{
-    EntryKind, GroupId, HardStateView, IndexRange, LogId, LogIndex, Server, SnapshotView,
-    StableMap, StableValue, Term,
+    EntryKind, GroupId, HardStateView, IndexRange, LogId, LogIndex, LogState, Server, SnapshotView,
+    StableValue, Term,
 };
 use crate::node::{Log, Membership};
 use crate::store::etcd_wal::NODE_ID_KEY;
@@ -100,7 +101,7 @@ impl GroupView {
             holes_total: log.holes_total,
             by_kind: kind_counts(&log.by_kind),
             hard_state: HardStateView::from(&log.state.hard),
-            stable: stable_views(&log.state.stable),
+            stable: stable_views(&log.state),
             compacted: log.state.compacted.map(Into::into),
             archived: None,
             applied: log.applied,
@@ -108,6 +109,15 @@ impl GroupView {
             snapshots: snapshots_in_known_dir.map(|snapshots| snapshots.list().len() as u64),
             membership: log.membership.map(Into::into),
             recovery: recovery.filter(|_| is_unnamed).map(str::to_owned),
+        }
+    }
+
+    /// Leaves only the size and the digest of each stable value that may be the application's data.
+    pub fn hide_stable_values(&mut self) {
+        for view in self.stable.values_mut().filter(|view| !view.is_hard_state) {
+            view.hex = None;
+            view.u64 = None;
+            view.text = None;
         }
     }
 
@@ -120,12 +130,20 @@ impl GroupView {
 /// The value of a state key.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct StableView {
-    /// The bytes, in hexadecimal.
-    pub hex: String,
+    /// Its size.
+    pub size_bytes: u64,
+    /// Its SHA-256, in hexadecimal.
+    pub sha256: String,
+    /// The bytes, in hexadecimal. They may be secret, so without `--state` this field and the next two are
+    /// null, except for the term, the vote and the keys of a known server.
+    pub hex: Option<String>,
     /// The value as a number, if it is one.
     pub u64: Option<u64>,
     /// The text, if it is printable UTF-8 and not a number.
     pub text: Option<String>,
+    /// Whether it only repeats the term or the vote.
+    #[serde(skip)]
+    is_hard_state: bool,
 }
 
 /// Index and term.
@@ -286,23 +304,34 @@ impl From<Membership> for MembershipView {
     }
 }
 
-impl From<&StableValue> for StableView {
-    fn from(value: &StableValue) -> StableView {
+impl StableView {
+    fn of(value: &StableValue, is_hard_state: bool) -> StableView {
         let text = match value.integer {
             Some(_) => None,
             None => printable(&value.bytes),
         };
-        StableView { hex: hex(&value.bytes), u64: value.as_u64(), text }
+        StableView {
+            size_bytes: value.bytes.len() as u64,
+            sha256: Sha::of(&[&value.bytes]).to_string(),
+            hex: Some(hex(&value.bytes)),
+            u64: value.as_u64(),
+            text,
+            is_hard_state,
+        }
     }
 }
 
 /// The state keys and their values, as they are printed.
-fn stable_views(stable: &StableMap) -> BTreeMap<String, StableView> {
-    let name = |key: &[u8]| match std::str::from_utf8(key) {
-        Ok(text) => text.to_owned(),
-        Err(_) => format!("hex:{}", hex(key)),
-    };
-    stable.iter().map(|(key, value)| (name(key), StableView::from(value))).collect()
+fn stable_views(state: &LogState) -> BTreeMap<String, StableView> {
+    let mut views = BTreeMap::new();
+    for (key, value) in &state.stable {
+        let name = match std::str::from_utf8(key) {
+            Ok(text) => text.to_owned(),
+            Err(_) => format!("hex:{}", hex(key)),
+        };
+        views.insert(name, StableView::of(value, state.repeats_hard_state(key)));
+    }
+    views
 }
 
 /// The counts of all kinds that occur.
