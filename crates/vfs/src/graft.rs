@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::{
-    FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner, Vfs,
-    VfsFile, Writers, parent_of, without_dots,
+    Acl, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner,
+    Vfs, VfsFile, Writers, parent_of, without_dots,
 };
 
 /// See the [module](self). A list of the grafted directory has the real paths of its files, so that a
@@ -114,6 +114,8 @@ impl Fs for Graft {
         fn read_link() -> io::Result<PathBuf>;
         fn set_attributes(mode: u32, modified_unix_ns: i128) -> io::Result<()>;
         fn hand_over(owner: Owner, mode: u32) -> io::Result<()>;
+        fn acl() -> Option<Acl>;
+        fn set_acl(acl: &Acl) -> io::Result<()>;
         fn free_bytes() -> io::Result<Option<u64>>;
         fn sync_file_system() -> io::Result<()>;
         fn check_writable() -> io::Result<()>;

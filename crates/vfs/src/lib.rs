@@ -13,6 +13,7 @@ compile_error!(
     "raftlog and FastLog need a Unix system, such as Linux or macOS. On Windows, use WSL."
 );
 
+mod acl;
 #[doc(hidden)]
 pub mod full;
 #[doc(hidden)]
@@ -29,6 +30,8 @@ pub mod sim;
 #[doc(hidden)]
 pub mod view;
 
+#[doc(hidden)]
+pub use acl::Acl;
 #[doc(hidden)]
 pub use own_folders::{CHANGES_FOLDER, has_file_system_name, is_file_system_folder};
 
@@ -432,6 +435,16 @@ pub trait Fs: Vfs {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
         self.set_attributes(path, mode, found.modified_unix_ns)
+    }
+    /// The access control list of `path`, if it has one that says more than its mode. Links are followed.
+    #[doc(hidden)]
+    fn acl(&self, _path: &Path) -> Option<Acl> {
+        None
+    }
+    /// Gives `path` this list, and the mode that belongs to it. Refuses what [`Fs::hand_over`] refuses.
+    #[doc(hidden)]
+    fn set_acl(&self, _path: &Path, _acl: &Acl) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
     /// How many bytes an ordinary process can still write below `dir`; `None` if unknown.
     fn free_bytes(&self, dir: &Path) -> io::Result<Option<u64>>;

@@ -40,8 +40,8 @@ use rustix::fs::{
 use rustix::io::Errno;
 
 use crate::{
-    Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode,
-    Owner, PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory, parent_of,
+    Acl, Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir,
+    OpenMode, Owner, PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory, parent_of,
 };
 use walkdir::WalkDir;
 
@@ -253,18 +253,17 @@ impl Fs for OsFs {
     }
 
     fn hand_over(&self, path: &Path, owner: Owner, mode: u32) -> io::Result<()> {
-        // Another user may own the directory, and could replace the file with a link between two
-        // calls, so open the file once and use only the descriptor from then on.
-        // `NONBLOCK`: opening a pipe must not wait for a writer.
-        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-        let file = file::wait_for_lease(|| Ok(openat(CWD, path, flags, Mode::empty())?.into()))?;
-        let found = file.metadata()?;
-        if !found.is_dir() && (!found.is_file() || found.nlink() > 1) {
-            let message = "not a directory or a regular file with one hard link";
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
-        }
+        let file = open_for_attributes(path)?;
         std::os::unix::fs::fchown(&file, Some(owner.uid), Some(owner.gid))?;
         file.set_permissions(fs::Permissions::from_mode(mode & 0o7777))
+    }
+
+    fn acl(&self, path: &Path) -> Option<Acl> {
+        system::acl(path).map(Acl)
+    }
+
+    fn set_acl(&self, path: &Path, acl: &Acl) -> io::Result<()> {
+        Ok(system::set_acl(&open_for_attributes(path)?, &acl.0)?)
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<Option<u64>> {
@@ -307,6 +306,20 @@ impl Fs for OsFs {
     fn user_of_any_deleted(&self, paths: &[&Path]) -> Option<(usize, Holder)> {
         open_files::deleted_file(paths).map(|(position, holder, _)| (position, holder))
     }
+}
+
+fn open_for_attributes(path: &Path) -> io::Result<File> {
+    // Another user may own the directory, and could replace the file with a link between two
+    // calls, so open the file once and use only the descriptor from then on.
+    // `NONBLOCK`: opening a pipe must not wait for a writer.
+    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let file = file::wait_for_lease(|| Ok(openat(CWD, path, flags, Mode::empty())?.into()))?;
+    let found = file.metadata()?;
+    if !found.is_dir() && (!found.is_file() || found.nlink() > 1) {
+        let message = "not a directory or a regular file with one hard link";
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
+    }
+    Ok(file)
 }
 
 fn metadata(found: &fs::Metadata) -> Metadata {

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use crate::graft::Covered;
 use crate::{
-    FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner, Vfs,
-    VfsFile, Writers, append_components, parent_of, without_dots,
+    Acl, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner,
+    Vfs, VfsFile, Writers, append_components, parent_of, without_dots,
 };
 
 /// What a [`View`] shows at a path.
@@ -277,6 +277,15 @@ impl Fs for View {
 
     fn hand_over(&self, path: &Path, owner: Owner, mode: u32) -> io::Result<()> {
         self.writable(path)?.hand_over(path, owner, mode)
+    }
+
+    fn acl(&self, path: &Path) -> Option<Acl> {
+        // A copy stands in for the file below, and has its mode.
+        self.below.acl(path)
+    }
+
+    fn set_acl(&self, path: &Path, acl: &Acl) -> io::Result<()> {
+        self.writable(path)?.set_acl(path, acl)
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<Option<u64>> {

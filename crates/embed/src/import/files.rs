@@ -10,7 +10,7 @@ use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::placeholder;
-use raftlog_store_core::target::privacy::{allowed_mode, guards_above};
+use raftlog_store_core::target::privacy::{allowed_mode, copy_access, guards_above};
 use raftlog_store_core::target::{Target, imported, remove_tree};
 use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockMode, OpenMode, VfsFile, create_dirs, has_file_system_name,
@@ -262,7 +262,7 @@ impl Files<'_> {
         let fs = self.0.as_ref();
         let allowed = allowed_mode(&guards_above(fs, from), &guards_above(fs, to), found.owner);
         // Only root can give a file away. Otherwise the copy stays private, as it was created.
-        let _was_set = fs.hand_over(to, found.owner, found.mode & allowed);
+        let _was_set = copy_access(fs, from, to, allowed);
         Ok(())
     }
 

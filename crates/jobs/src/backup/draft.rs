@@ -8,7 +8,8 @@ use crate::backup::error::internal_error;
 use crate::backup::file_list::ListedFile;
 use crate::backup::manifest::{DirectoryLine, FileLine, MANIFEST_BYTES_MAX, Manifest};
 use crate::backup::{Error, codec};
-use crate::vfs::Owner;
+use crate::store::target::privacy::plain_mode;
+use crate::vfs::{Fs, Owner};
 
 /// Until it is complete, the manifest has zeros in place of the digests. Its length is already final.
 pub(super) struct Draft<'s> {
@@ -70,17 +71,17 @@ impl<'s> Draft<'s> {
     }
 }
 
-pub(super) fn directory_line(found: &ListedFile) -> DirectoryLine {
+pub(super) fn directory_line(fs: &dyn Fs, found: &ListedFile) -> DirectoryLine {
     let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
-    let mode = format!("{:04o}", found.metadata.mode & 0o7777);
+    let mode = format!("{:04o}", plain_mode(fs, &found.path, found.metadata.mode) & 0o7777);
     let Owner { uid, gid } = found.metadata.owner;
     let path = found.name.clone();
     DirectoryLine { path, mode, mtime_s, mtime_ns, uid: Some(uid), gid: Some(gid) }
 }
 
 /// The manifest's line for a file, with zeros in place of its digests.
-pub(super) fn file_line(SourceFile { listed, extents }: &SourceFile) -> FileLine {
-    let DirectoryLine { path, mode, mtime_s, mtime_ns, uid, gid } = directory_line(listed);
+pub(super) fn file_line(fs: &dyn Fs, SourceFile { listed, extents }: &SourceFile) -> FileLine {
+    let DirectoryLine { path, mode, mtime_s, mtime_ns, uid, gid } = directory_line(fs, listed);
     FileLine {
         path,
         size_bytes: listed.metadata.size_bytes,

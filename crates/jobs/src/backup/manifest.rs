@@ -11,6 +11,7 @@ use crate::model::{
 };
 use crate::store::Level;
 use crate::store::redb::described::ConfirmedLayout;
+use crate::store::target::privacy::Guard;
 
 /// The newest manifest version that this raftlog reads. It also versions the archive layout.
 pub(crate) const MANIFEST_VERSION: u32 = 2;
@@ -98,6 +99,9 @@ pub struct Manifest {
     /// The layout of the node's redb log, if it has one that is proven or confirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) redb_layout: Option<ConfirmedLayout>,
+    /// The directories above the source that not everybody could enter.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) guards: Vec<Guard>,
 }
 
 /// Where a node's files are.

@@ -12,6 +12,7 @@ use crate::backup::source::LockedSource;
 use crate::backup::{Error, MemberSearch, Provenance, Selection, io_error, own_paths};
 use crate::node::Evidence;
 use crate::store::journal::resolved;
+use crate::store::target::privacy::guards_above;
 use crate::vfs::Fs;
 
 /// The manifest of `source`, without the digests of its `files`.
@@ -51,8 +52,8 @@ pub(super) fn manifest_of(
         groups: source.groups()?,
         verdict,
         not_packed: special.not_packed.clone(),
-        directories: list.directories.iter().map(directory_line).collect(),
-        files: files.iter().map(file_line).collect(),
+        directories: list.directories.iter().map(|dir| directory_line(fs, dir)).collect(),
+        files: files.iter().map(|file| file_line(fs, file)).collect(),
         origin: origin.map(|(host, path)| Origin { host, path }),
         live: selection.live.is_some(),
         excluded: selection.patterns(),
@@ -63,6 +64,7 @@ pub(super) fn manifest_of(
         links: special.links.iter().map(Link::line).collect(),
         scope: provenance.scope.clone(),
         redb_layout: provenance.redb_layout.clone(),
+        guards: guards_above(fs, path),
     };
     if source.description.is_none() {
         manifest.make_files_only();

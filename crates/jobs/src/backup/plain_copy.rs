@@ -169,6 +169,10 @@ fn write(
     }
     for ListedFile { path, metadata, .. } in list.files.iter().chain(list.directories.iter().rev())
     {
+        // The record of a copy has no access control lists.
+        if fs.acl(path).is_some() {
+            return Ok(false);
+        }
         let path = &copy_of(path);
         let _checked_below = fs.hand_over(path, metadata.owner, metadata.mode);
         let _checked_below = fs.set_attributes(path, metadata.mode, metadata.modified_unix_ns);

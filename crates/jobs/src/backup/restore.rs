@@ -160,7 +160,7 @@ fn restored_attributes(manifest: &Manifest) -> Vec<(&str, Attributes)> {
 
 fn recorded_attributes(manifest: &Manifest, paths: &OwnPaths) -> RecordedAttributes {
     let is_one_file = manifest.directories.is_empty();
-    let mut recorded = RecordedAttributes::default();
+    let mut recorded = RecordedAttributes::below(manifest.guards.clone());
     for (name, attributes) in restored_attributes(manifest) {
         let below_source = if is_one_file { Path::new("") } else { paths.of(name) };
         recorded.add(below_source, attributes.owner, attributes.mode);
@@ -350,6 +350,9 @@ impl Job<'_> {
             fingerprints: &read.fingerprints,
             buffer: vec![0; BLOCK_BYTES],
             kept_target: self.kept_target(&root, manifest),
+            recorded_guards: &manifest.guards,
+            guards: guards_above(fs, &root),
+            is_one_file: manifest.directories.is_empty(),
             has_all_groups: Cell::new(true),
         };
         let input = Input { path: &self.name, ..file_input(fs, archive)? };
@@ -402,6 +405,10 @@ struct FileWriter<'w> {
     fingerprints: &'w HashMap<String, Fingerprint>,
     buffer: Vec<u8>,
     kept_target: Option<KeptTarget>,
+    /// What has guarded the source, and what guards `root`.
+    recorded_guards: &'w [Guard],
+    guards: Vec<Guard>,
+    is_one_file: bool,
     /// Whether every file so far has got its recorded group.
     has_all_groups: Cell<bool>,
 }
@@ -564,6 +571,10 @@ impl FileWriter<'_> {
         {
             is_outermost = true;
             mode &= allowed_mode(kept.lost_guard.as_slice(), &kept.kept_guards, owner);
+        }
+        // The directory around the only file of a backup has no recorded mode, and so guards nothing.
+        if is_outermost || self.is_one_file {
+            mode &= allowed_mode(self.recorded_guards, &self.guards, owner);
         }
         // Set the owner last, because the new owner could modify the file immediately.
         set_attributes(self.fs, path, mode & PRIVATE_MODE, modified_unix_ns)?;

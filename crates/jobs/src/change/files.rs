@@ -9,6 +9,7 @@ use crate::change::inventory::{Progress, digest_of_file, for_each_block};
 use crate::event::Observer;
 use crate::model::IoError;
 use crate::store::node_files::is_reserved;
+use crate::store::target::privacy::{ALL_BITS, copy_access};
 use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of};
 
 /// The executor refuses a directory with more names below it than this.
@@ -116,7 +117,7 @@ pub(crate) fn duplicate(
     let found = fs.metadata(from).map_err(failed("access", from))?;
     let mut progress = Progress::copying(found.size_bytes.saturating_mul(3), observer)?;
     let copy = copy_contents(fs, (from, to), &mut progress)?;
-    let _needs_root = fs.hand_over(to, found.owner, found.mode);
+    let _needs_root = copy_access(fs, from, to, ALL_BITS);
     // The disk writes the copy meanwhile.
     let original = digest_of_file(fs, from, &mut progress)?;
     copy.sync().map_err(failed("sync", to))?;

@@ -19,12 +19,20 @@ const DIR_MODE_MIN: u32 = 0o700;
 
 /// The owners and modes in a backup's manifest, by the paths below the directory that was backed up.
 #[derive(Clone, Debug, Default)]
-pub struct RecordedAttributes(BTreeMap<PathBuf, (Option<Owner>, u32)>);
+pub struct RecordedAttributes {
+    by_path: BTreeMap<PathBuf, (Option<Owner>, u32)>,
+    /// The directories above the source that not everybody could enter.
+    guards: Vec<Guard>,
+}
 
 impl RecordedAttributes {
+    pub(crate) fn below(guards: Vec<Guard>) -> RecordedAttributes {
+        RecordedAttributes { by_path: BTreeMap::new(), guards }
+    }
+
     /// Early releases recorded no `owner`.
     pub(crate) fn add(&mut self, path: &Path, owner: Option<Owner>, mode: u32) {
-        self.0.insert(path.to_owned(), (owner, mode));
+        self.by_path.insert(path.to_owned(), (owner, mode));
     }
 }
 
@@ -44,7 +52,7 @@ impl OriginalFiles<'_> {
         let unpacked = self.fs.symlink_metadata(path);
         let unpacked = unpacked.map_err(|error| IoError::new("access", path, error))?;
         let below = path.strip_prefix(self.root).unwrap_or(path);
-        let Some(&(owner, mode)) = self.attributes.0.get(below) else { return Ok(unpacked) };
+        let Some(&(owner, mode)) = self.attributes.by_path.get(below) else { return Ok(unpacked) };
         Ok(Metadata { owner: owner.unwrap_or(unpacked.owner), mode, ..unpacked })
     }
 
@@ -142,7 +150,7 @@ impl RecordedModes {
             let is_state = at.ancestors().any(|path| node.files.is_raft_state(path));
             let at = resolved(fs, at);
             let kept_guards = guards_above(fs, &at);
-            let mut lost_guards = Vec::new();
+            let mut lost_guards = backup.attributes.guards.clone();
             let mut pairs = vec![(at.clone(), new.clone())];
             if backup.metadata(new)?.kind == FileKind::Dir {
                 let below = backup.fs.walk(new, usize::MAX);

@@ -230,8 +230,8 @@ impl Stage<'_, '_> {
 
     /// The owner and mode of the file that is replaced, or else of the log, or of the nearest directory.
     fn ownership_for(&self, real: &Path) -> Result<Ownership, Error> {
-        if let Some(given) = self.change.ownership {
-            return Ok(given);
+        if let Some(given) = &self.change.ownership {
+            return Ok(given.clone());
         }
         let logs = self.node.logs.iter().map(|log| log.path.as_path());
         let mut models = [real].into_iter().chain(logs).chain(real.ancestors().skip(1));

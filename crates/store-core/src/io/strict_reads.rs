@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 use raftlog_model::IoError;
 use raftlog_vfs::graft::Covered;
 use raftlog_vfs::{
-    Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode, Owner, Vfs,
+    Acl, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode, Owner, Vfs,
     VfsFile, Writers,
 };
 
@@ -153,6 +153,8 @@ impl Fs for StrictFs {
         read_link(path: &Path) -> io::Result<PathBuf>;
         set_attributes(path: &Path, mode: u32, modified_unix_ns: i128) -> io::Result<()>;
         hand_over(path: &Path, owner: Owner, mode: u32) -> io::Result<()>;
+        acl(path: &Path) -> Option<Acl>;
+        set_acl(path: &Path, acl: &Acl) -> io::Result<()>;
         free_bytes(dir: &Path) -> io::Result<Option<u64>>;
         sync_file_system(dir: &Path) -> io::Result<()>;
         check_writable(dir: &Path) -> io::Result<()>;

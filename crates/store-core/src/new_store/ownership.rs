@@ -4,8 +4,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::api::{StoreError, io_error};
-use crate::new_store::privacy::{allowed_mode, guards_above, guards_within};
-use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, Owner};
+use crate::new_store::privacy::{
+    ALL_BITS, allowed_mode, guards_above, guards_within, plain_metadata, plain_mode,
+};
+use raftlog_vfs::{Acl, FileKind, Fs, Metadata, OpenMode, Owner};
 
 /// Setting the owner fails if a target contains more files and directories than this.
 const FILES_MAX: usize = 1_000_000;
@@ -15,14 +17,26 @@ const FILE_MODE_MIN: u32 = 0o600;
 const DIR_MODE_MIN: u32 = 0o700;
 
 /// Owner and mode of one file or directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct OwnerAndMode {
     owner: Owner,
+    /// It is safe without `acl`, which not every file system can store.
     mode: u32,
+    acl: Option<Acl>,
+}
+
+impl OwnerAndMode {
+    fn restrict_to(&mut self, allowed: u32) {
+        self.mode &= allowed;
+        // The list may name a user whom a directory has kept from the original.
+        if allowed != ALL_BITS {
+            self.acl = None;
+        }
+    }
 }
 
 /// Owner and mode for the files and directories of a target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct Ownership {
     file: OwnerAndMode,
@@ -35,21 +49,32 @@ impl Ownership {
     /// # Errors
     /// When the metadata of the store cannot be read.
     pub fn of(fs: &dyn Fs, path: &Path) -> Result<Ownership, StoreError> {
-        let top = fs.metadata(path).map_err(io_error("access", path))?;
+        let top = plain_metadata(fs, path).map_err(io_error("access", path))?;
+        let acl = fs.acl(path);
         if top.kind != FileKind::Dir {
             let mode = top.mode & 0o666 | FILE_MODE_MIN;
-            let file = OwnerAndMode { owner: top.owner, mode };
             // Whoever may read the file may also enter a directory that replaces it.
-            let dir = OwnerAndMode { owner: top.owner, mode: mode | (mode & 0o444) >> 2 };
+            let dir = OwnerAndMode {
+                owner: top.owner,
+                mode: mode | (mode & 0o444) >> 2,
+                acl: acl.as_ref().map(Acl::for_directory),
+            };
+            let file = OwnerAndMode { owner: top.owner, mode, acl };
             return Ok(Ownership { file, dir });
         }
         // The mask leaves out set-user-id.
-        let dir = OwnerAndMode { owner: top.owner, mode: top.mode & 0o3777 | DIR_MODE_MIN };
+        let dir = OwnerAndMode { owner: top.owner, mode: top.mode & 0o3777 | DIR_MODE_MIN, acl };
         let mut files = Vec::new();
+        let mut acls = Vec::new();
         for name in fs.list(path).map_err(io_error("list", path))? {
             let found = fs.symlink_metadata(&name).map_err(io_error("access", &name))?;
-            files.extend((found.kind == FileKind::File).then_some(found));
+            if found.kind == FileKind::File {
+                files.push(Metadata { mode: plain_mode(fs, &name, found.mode), ..found });
+                acls.push(fs.acl(&name));
+            }
         }
+        acls.dedup();
+        let common_acl = if acls.len() == 1 { acls.pop().flatten() } else { None };
         let first_owner = files.first().map(|first| first.owner);
         // If the files have different owners, some may have been written by a command run as root.
         // In that case, the new files get the directory's owner.
@@ -57,8 +82,11 @@ impl Ownership {
             first_owner.filter(|owner| files.iter().all(|file| file.owner == *owner));
         // A new file gets the permissions that the directory and all its files have in common.
         let mode = files.iter().fold(dir.mode & 0o666, |mode, file| mode & file.mode);
-        let file =
-            OwnerAndMode { owner: common_owner.unwrap_or(top.owner), mode: mode | FILE_MODE_MIN };
+        let file = OwnerAndMode {
+            owner: common_owner.unwrap_or(top.owner),
+            mode: mode | FILE_MODE_MIN,
+            acl: common_acl,
+        };
         Ok(Ownership { file, dir })
     }
 
@@ -70,10 +98,10 @@ impl Ownership {
         let mut ownership = Ownership::of(fs, original)?;
         let mut guards = guards_above(fs, original);
         let of_copy = guards_above(fs, copy);
-        ownership.dir.mode &= allowed_mode(&guards, &of_copy, ownership.dir.owner);
+        ownership.dir.restrict_to(allowed_mode(&guards, &of_copy, ownership.dir.owner));
         // A file may stand for one that was in a private subdirectory, or was private there.
         guards.extend(guards_within(fs, original));
-        ownership.file.mode &= allowed_mode(&guards, &of_copy, ownership.file.owner);
+        ownership.file.restrict_to(allowed_mode(&guards, &of_copy, ownership.file.owner));
         Ok(ownership)
     }
 
@@ -85,8 +113,8 @@ impl Ownership {
         self
     }
 
-    fn for_kind(&self, kind: FileKind) -> OwnerAndMode {
-        if kind == FileKind::Dir { self.dir } else { self.file }
+    fn for_kind(&self, kind: FileKind) -> &OwnerAndMode {
+        if kind == FileKind::Dir { &self.dir } else { &self.file }
     }
 
     /// Sets the owner and mode of `path` and everything below it. The topmost directory comes last,
@@ -116,10 +144,17 @@ impl Ownership {
         };
         names.insert(0, (path.to_owned(), top));
         for (name, found) in names.iter().rev() {
-            let OwnerAndMode { owner, mode } = self.for_kind(found.kind);
-            let mode = choose(name, owner, mode);
-            if found.kind != FileKind::Link && (found.owner, found.mode) != (owner, mode) {
-                set_owner_and_mode(fs, name, found, owner, mode)?;
+            let usual = self.for_kind(found.kind);
+            let mode = choose(name, usual.owner, usual.mode);
+            let acl = if mode == usual.mode { usual.acl.clone() } else { None };
+            let is_set = found.owner == usual.owner && found.mode == mode && acl.is_none();
+            if found.kind != FileKind::Link && !is_set {
+                set_owner_and_mode(
+                    fs,
+                    name,
+                    found,
+                    &OwnerAndMode { owner: usual.owner, mode, acl },
+                )?;
             }
         }
         Ok(())
@@ -131,9 +166,9 @@ fn set_owner_and_mode(
     fs: &dyn Fs,
     path: &Path,
     found: &Metadata,
-    owner: Owner,
-    mode: u32,
+    wanted: &OwnerAndMode,
 ) -> Result<(), StoreError> {
+    let OwnerAndMode { owner, mode, .. } = *wanted;
     let only_new_group = Owner { uid: found.owner.uid, ..owner };
     // Try user and group, then the group alone. If both fail, grant permissions only to the file's
     // current owner.
@@ -141,6 +176,12 @@ fn set_owner_and_mode(
     // If nothing can be set, the file stays private, as it was created.
     let _was_set =
         attempts.into_iter().any(|(owner, mode)| fs.hand_over(path, owner, mode).is_ok());
+    // The list has an entry for the file's group, which must not go to another group.
+    if let Some(acl) = &wanted.acl
+        && fs.metadata(path).is_ok_and(|now| now.owner.gid == owner.gid)
+    {
+        let _mode_is_safe_without_it = fs.set_acl(path, acl);
+    }
     sync_attributes(fs, path, found.kind).map_err(io_error("sync", path))
 }
 

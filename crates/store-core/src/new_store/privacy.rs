@@ -1,19 +1,22 @@
 //! Nobody can read a copy who could not read the original. Often only a directory keeps other users out, so the
 //! mode of a file does not say who that is.
 
+use std::io;
 use std::path::Path;
 
 use raftlog_vfs::{FileKind, Fs, Metadata, Owner};
+use serde::{Deserialize, Serialize};
 
 /// The permissions of a file's group.
 pub const GROUP_BITS: u32 = 0o070;
 const OTHER_BITS: u32 = 0o007;
-const ALL_BITS: u32 = 0o7777;
+/// What [`allowed_mode`] returns if a copy is guarded as well as its original.
+pub const ALL_BITS: u32 = 0o7777;
 /// The user id of root.
 pub const ROOT: u32 = 0;
 
 /// A file or directory that not everybody may use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Guard {
     /// The owner, whom it admits.
     user: u32,
@@ -56,6 +59,30 @@ pub fn allowed_mode(of_original: &[Guard], of_copy: &[Guard], owner: Owner) -> u
     allowed
 }
 
+/// The metadata of `path`, with the mode that a copy without its access control list may have.
+pub(super) fn plain_metadata(fs: &dyn Fs, path: &Path) -> io::Result<Metadata> {
+    let found = fs.metadata(path)?;
+    Ok(Metadata { mode: plain_mode(fs, path, found.mode), ..found })
+}
+
+/// The mode that a copy without the access control list of `path` may have, if `path` has this `mode`.
+pub fn plain_mode(fs: &dyn Fs, path: &Path, mode: u32) -> u32 {
+    fs.acl(path).map_or(mode, |acl| acl.plain_mode(mode))
+}
+
+/// Gives `copy` the owner and the permissions of `original`, as far as the `allowed` mode bits go.
+///
+/// # Errors
+/// If the owner cannot be set, which only root can do. The copy then stays private, as it was created.
+pub fn copy_access(fs: &dyn Fs, original: &Path, copy: &Path, allowed: u32) -> io::Result<()> {
+    let found = plain_metadata(fs, original)?;
+    fs.hand_over(copy, found.owner, found.mode & allowed)?;
+    match fs.acl(original) {
+        Some(acl) if allowed == ALL_BITS => fs.set_acl(copy, &acl),
+        _ => Ok(()),
+    }
+}
+
 /// The guards among the directories above `path`, which need not exist. Links are resolved.
 pub fn guards_above(fs: &dyn Fs, path: &Path) -> Vec<Guard> {
     let mut places = path.ancestors().chain([Path::new(".")]).enumerate();
@@ -65,9 +92,9 @@ pub fn guards_above(fs: &dyn Fs, path: &Path) -> Vec<Guard> {
         return vec![Guard::UNKNOWN];
     };
     let directories = real.ancestors().skip(usize::from(missing == 0));
-    directories
-        .filter_map(|dir| fs.metadata(dir).map_or(Some(Guard::UNKNOWN), |found| Guard::of(&found)))
-        .collect()
+    let guard =
+        |dir| plain_metadata(fs, dir).map_or(Some(Guard::UNKNOWN), |found| Guard::of(&found));
+    directories.filter_map(guard).collect()
 }
 
 /// The guards in the subdirectories of `dir`, without those of raftlog and of the file system.

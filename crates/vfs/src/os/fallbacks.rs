@@ -50,6 +50,14 @@ pub(super) fn hand_over_link(_path: &Path, _owner: crate::Owner) -> Result<(), E
     Err(Errno::NOTSUP)
 }
 
+pub(super) fn acl(_path: &Path) -> Option<Vec<u8>> {
+    None
+}
+
+pub(super) fn set_acl(_file: &File, _acl: &[u8]) -> Result<(), Errno> {
+    Err(Errno::NOTSUP)
+}
+
 pub(super) fn is_mount_root(_dir: &Path) -> bool {
     false
 }

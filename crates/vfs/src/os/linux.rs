@@ -6,10 +6,11 @@ use std::num::NonZeroU64;
 use std::ops::Range;
 use std::path::Path;
 
+use rustix::buffer::spare_capacity;
 use rustix::fs::{
     Advice, AtFlags, CWD, FallocateFlags, FileType, Gid, Mode, OFlags, RenameFlags, SeekFrom,
-    StatxAttributes, StatxFlags, Uid, chownat, fadvise, fallocate, fstat, ioctl_ficlone, openat,
-    renameat_with, seek, statx,
+    StatxAttributes, StatxFlags, Uid, XattrFlags, chownat, fadvise, fallocate, fsetxattr, fstat,
+    getxattr, ioctl_ficlone, openat, renameat_with, seek, statx,
 };
 use rustix::io::{Errno, pwritev};
 
@@ -38,6 +39,21 @@ pub(super) fn hand_over_link(path: &Path, owner: crate::Owner) -> Result<(), Err
     }
     let (uid, gid) = (Uid::from_raw_unchecked(owner.uid), Gid::from_raw_unchecked(owner.gid));
     chownat(&link, "", Some(uid), Some(gid), AtFlags::EMPTY_PATH)
+}
+
+const ACL_ATTRIBUTE: &str = "system.posix_acl_access";
+
+pub(super) fn acl(path: &Path) -> Option<Vec<u8>> {
+    /// `XATTR_SIZE_MAX`.
+    const BYTES_MAX: usize = 64 << 10;
+    let mut bytes = Vec::with_capacity(BYTES_MAX);
+    getxattr(path, ACL_ATTRIBUTE, spare_capacity(&mut bytes)).ok()?;
+    bytes.shrink_to_fit();
+    Some(bytes)
+}
+
+pub(super) fn set_acl(file: &File, acl: &[u8]) -> Result<(), Errno> {
+    fsetxattr(file, ACL_ATTRIBUTE, acl, XattrFlags::empty())
 }
 
 pub(super) fn is_mount_root(dir: &Path) -> bool {
