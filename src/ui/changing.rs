@@ -625,7 +625,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
                 let elsewhere = "if the log is a single file, the old log can be moved to another \
                                  disk first. DIR must survive a reboot";
                 failure.hints.extend(
-                    (context.has("apply") && !context.has_flag("--keep-in"))
+                    (context.is_command("apply") && !context.has_flag("--keep-in"))
                         .then(|| Step::both(elsewhere, context.rerun_with("--keep-in DIR"))),
                 );
             }

@@ -162,7 +162,7 @@ pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
             let below = path
                 .strip_prefix(&context.path)
                 .ok()
-                .filter(|_| !is_known && context.has("backup"));
+                .filter(|_| !is_known && context.is_command("backup"));
             let exclude = below.map(|below| {
                 let command = context.rerun_with(&exclude_flag(below));
                 Step::both("if the server does not need this file", command)
@@ -341,7 +341,7 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
         failure.hints([step])
     } else if without_from == context.command_line() {
         let has_files = context.fs.list(path).is_ok_and(|names| !names.is_empty());
-        let may_be_node = has_files && (is_repair || context.has("verify"));
+        let may_be_node = has_files && (is_repair || context.is_command("verify"));
         let if_lost = [
             "If this node has lost its log and there are other voters, remove it from the cluster, and \
              let it rejoin under a new id",
@@ -413,8 +413,8 @@ fn with_each_log(logs: &[PathBuf], context: &Context) -> Vec<Step> {
         .collect();
     let reads_one = ["inspect", "dump", "export", "summary", "simulate", "ls", "get"]
         .iter()
-        .any(|it| context.has(it));
-    let per_command = match (context.has("verify"), reads_one) {
+        .any(|name| context.is_command(name));
+    let per_command = match (context.is_command("verify"), reads_one) {
         _ if !context.path.is_dir() => return Vec::new(),
         (true, _) => nodes.len().max(1),
         (_, true) => 1,
@@ -430,7 +430,7 @@ fn with_each_log(logs: &[PathBuf], context: &Context) -> Vec<Step> {
 /// The step for a `node` that `export` would refuse, if that is the command.
 fn instead_of_export(node: &Path, context: &Context) -> Option<Step> {
     let found =
-        context.has("export").then(|| recognise(&context.fs, node, &OpenOptions::default()));
+        context.is_command("export").then(|| recognise(&context.fs, node, &OpenOptions::default()));
     let Some(Ok(Found::Store(found))) = found else { return None };
     let server = found.server().filter(|it| it.is_known && !it.operation.is_exported())?;
     let inspect = Context { path: node.to_owned(), ..context.clone() }.on_path("inspect");
@@ -638,7 +638,7 @@ pub fn for_migrate(
                     failure
                         .hints([Step::both("to go ahead and keep these errors in the log", accept)])
                 }
-                None if context.has("compact") => {
+                None if context.is_command("compact") => {
                     failure.hint("only a log without errors can be compacted")
                 }
                 None => failure
@@ -772,10 +772,11 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
         backup::Error::Io(error) => for_io(&error, context),
         backup::Error::Name { .. } => Failure::new(Kind::Unsupported, message)
             .hint("rename the file, move it out of the data directory, or use --exclude"),
-        backup::Error::Changed { .. } if context.has("backup") => source_changed(message).hint(
-            "use --live if the server writes to this file, or --exclude if the server does not \
+        backup::Error::Changed { .. } if context.is_command("backup") => source_changed(message)
+            .hint(
+                "use --live if the server writes to this file, or --exclude if the server does not \
              need it",
-        ),
+            ),
         backup::Error::Changed { .. } => source_changed(message),
         backup::Error::TooLarge { .. } => Failure::new(Kind::Unsupported, message)
             .hint("back up only the store, without the rest of the data directory"),

@@ -396,6 +396,11 @@ impl Context {
         self.arguments_without(Some(flag)) != self.arguments
     }
 
+    /// Whether the command line runs this command. A path may have the same name.
+    pub fn is_command(&self, name: &str) -> bool {
+        Grammar::in_line(&self.arguments).is_some_and(|grammar| grammar.command == name)
+    }
+
     pub fn has(&self, word: &str) -> bool {
         self.arguments.iter().any(|argument| argument == word)
     }
