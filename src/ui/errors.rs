@@ -68,6 +68,8 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
         ErrorKind::FileTooLarge => {
             failed(Kind::Io).hint("`ulimit -f` or the file system limits the file size")
         }
+        ErrorKind::ArgumentListTooLong if context.is_command("backup") => failed(Kind::Io)
+            .hint("leave out the directories that the node does not need, with --exclude"),
         ErrorKind::ReadOnlyFilesystem => failed(Kind::Io).command(format!("findmnt -T {existing}")),
         ErrorKind::PermissionDenied => failed(Kind::Io)
             .command(format!("ls -ld {existing}"))

@@ -10,6 +10,7 @@ use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Counters};
 use raftlog_model::GroupId;
 use raftlog_store_core::formats::embedded::{RedbPlace, stands_for_no_group};
+use raftlog_store_core::io::shell::quoted;
 
 /// The Raft groups of one log. Their writes share a sync. A group is only created by
 /// [`Groups::create`], so a wrong name never gives a node an empty log beside its real one.
@@ -40,7 +41,9 @@ impl<A: Adapter> Groups<A> {
                 return Groups::new(log);
             }
             let how = match state.as_ref().and_then(RedbPlace::numbered_log) {
-                Some((_, pattern)) => format!("with --redb-group-pattern '{pattern}'"),
+                Some((_, pattern)) => {
+                    format!("with --redb-group-pattern {}", quoted(pattern.as_ref()))
+                }
                 None => "with a pattern or a layout that names the group".to_owned(),
             };
             let advice = format!(

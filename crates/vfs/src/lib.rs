@@ -328,7 +328,8 @@ pub enum Writers {
 }
 
 fn too_many_names(dir: &Path, limit: usize) -> io::Error {
-    io::Error::other(format!("more than {limit} files and directories in {}", dir.display()))
+    let message = format!("more than {limit} files and directories in {}", dir.display());
+    io::Error::new(io::ErrorKind::ArgumentListTooLong, message)
 }
 
 /// Calls that tools need beyond [`Vfs`]. FastLog does not use them.
@@ -343,7 +344,8 @@ pub trait Fs: Vfs {
     fn canonicalize(&self, path: &Path) -> io::Result<PathBuf>;
     /// Lists everything below `dir` recursively, sorted by name with parents before children. Does
     /// not follow links or enter other file systems, and skips the contents of the file system's own
-    /// folders, such as `lost+found` and `.zfs`. Fails if there are more than `limit` names.
+    /// folders, such as `lost+found` and `.zfs`. Fails with `ArgumentListTooLong` if there are more than
+    /// `limit` names.
     fn walk(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
         self.walk_skipping(dir, limit, &|_| false)
     }

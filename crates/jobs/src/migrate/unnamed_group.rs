@@ -3,7 +3,7 @@
 use crate::model::GroupId;
 use crate::store::embedded::{RedbPlace, records_only_tables};
 use crate::store::redb::possible_logs;
-use crate::store::{Format, Store};
+use crate::store::{Format, Store, quoted};
 use crate::vfs::Fs;
 
 /// How many tables of other groups a note lists.
@@ -58,8 +58,9 @@ impl LeftOut {
         }
         let note = format!(
             "only the table {table} becomes a log, and not {}. If each table is a group, the FastLog lacks \
-             the entries and votes of the others: select the log with --redb-group-pattern '{pattern}' instead",
-            others.join(", ")
+             the entries and votes of the others: select the log with --redb-group-pattern {} instead",
+            others.join(", "),
+            quoted(pattern.as_ref())
         );
         Some(LeftOut { count, note })
     }
@@ -74,7 +75,8 @@ pub(super) fn note(source: &dyn Store) -> Option<String> {
     let (table, pattern) = numbered_log(source)?;
     Some(format!(
         "the table {table} becomes a group without a name. An application with many groups \
-         (`open_groups`) will not start on it, and needs a conversion with --redb-group-pattern '{pattern}'"
+         (`open_groups`) will not start on it, and needs a conversion with --redb-group-pattern {}",
+        quoted(pattern.as_ref())
     ))
 }
 

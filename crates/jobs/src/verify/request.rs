@@ -9,6 +9,7 @@ use crate::event::Observer;
 use crate::live::{self, deleted::stores_in_use};
 use crate::model::GroupId;
 use crate::source::NamedSource;
+use crate::store::open::app_files::has_no_tables;
 use crate::store::{Found, Level, OpenOptions, target};
 use crate::verify::check::{Check, holds_directory};
 use crate::verify::{Answer, Problem, Report};
@@ -183,13 +184,13 @@ fn report_of_stream() -> Report {
 }
 
 /// Whether `dir` is a directory on which no server has run yet. It may contain hidden files, empty
-/// folders, and folders of the file system such as `lost+found`.
+/// folders, redb files without tables, and folders of the file system such as `lost+found`.
 fn has_never_run(fs: &dyn Fs, dir: &Path) -> bool {
     let may_precede_server = |path: &PathBuf| {
         let is_hidden =
             path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
         let is_empty_folder = || fs.list(path).is_ok_and(|names| names.is_empty());
-        is_hidden || is_file_system_folder(fs, path) || is_empty_folder()
+        is_hidden || is_file_system_folder(fs, path) || is_empty_folder() || has_no_tables(fs, path)
     };
     fs.list(dir).is_ok_and(|paths| paths.iter().all(may_precede_server))
 }

@@ -33,7 +33,7 @@ pub use old_file::{OldFile, StateMachineIn};
 pub use old_state::{OldState, Resemblance, group_pattern_in, schema_of_source};
 pub use pages::check_redb_pages;
 pub use state::{
-    SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb,
+    SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb, is_sqlite,
     kind_of_store, purged_up_to, states_of, why_outdated,
 };
 pub use succession::{
@@ -289,6 +289,11 @@ pub fn of_other_node(fastlog: &Path, owner: &Path, old_log: &Path) -> StoreError
 /// Whether the old store at `path` has tables or keys besides its log. `None` if raftlog cannot read it.
 pub fn has_other_data(fs: &dyn Fs, path: &Path) -> Option<bool> {
     has_other_tables(&RedbStore::open(fs, path, &RedbSchema::default(), None).ok()?).ok()
+}
+
+/// Whether `path` is an intact redb file without a table, as an application leaves it before its first commit.
+pub fn has_no_tables(fs: &dyn Fs, path: &Path) -> bool {
+    RedbFile::open(fs, path).is_ok_and(|file| file.tables.is_empty())
 }
 
 /// The file format of the redb file at `path`, if it can be opened.
