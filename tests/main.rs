@@ -43,6 +43,7 @@ mod repair;
 mod rewind;
 mod rocksdb;
 mod runbook;
+mod silent_losses;
 mod support;
 mod swarm;
 mod syncs;

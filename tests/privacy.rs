@@ -1,5 +1,8 @@
 //! Nobody can read a copy who could not read the original, and contents are printed only on request.
 
+use raftlog::fastlog::{Batch, FastLog, Options};
+use raftlog::model::{GroupId, StableValue};
+
 use crate::support::case::Case;
 use crate::support::fixtures;
 
@@ -174,8 +177,74 @@ fn a_planted_value_is_in_no_other_output() {
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_snapshot_among_the_stable_keys_is_announced() {
     let case = Case::at("embedding/members").below("raft-rs/healthy");
-    for flags in ["--state", "--json"] {
+    for flags in ["--state", "--state --json"] {
         case.says(&format!("inspect n1 {flags}"), 0, &[NOTE]);
     }
     assert!(!case.says("inspect n1", 0, &[]).contains(NOTE));
+}
+
+#[test]
+fn a_node_from_a_private_directory_is_not_restored_for_everybody() {
+    let case = nodes();
+    case.run(
+        0,
+        "mkdir -m 700 private; chmod -R go+rX app; mv app private; chmod -R go= consul lost-term",
+    );
+    for (name, source) in [("node", "private/app"), ("log", "private/app/raft/raft.redb")] {
+        case.out(&format!("backup {source} {name}.tgz"));
+        case.out(&format!("restore {name}.tgz {name}"));
+        case.out(&format!("restore {name}.tgz private/{name}"));
+    }
+    case.run(0, "mkdir -m 755 disk; raftlog restore node.tgz disk --in-place");
+    let readable = case.stdout(0, READABLE);
+    assert!(!readable.contains("raft.redb"), "{readable}");
+    case.prints(0, "stat -c %a private/node", "755");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn an_access_control_list_is_kept_in_place_and_its_mask_admits_no_group() {
+    use rustix::fs::{XattrFlags, getxattr, setxattr};
+    const NAME: &str = "system.posix_acl_access";
+    // As after `chmod 600` and `setfacl -m u:61002:r`.
+    let mut acl = vec![2, 0, 0, 0];
+    for (tag, permissions, id) in [(1, 6, -1), (2, 4, 61002), (4, 0, -1), (16, 4, -1), (32, 0, -1)]
+    {
+        acl.extend([tag, 0, permissions, 0]);
+        acl.extend(i32::to_le_bytes(id));
+    }
+    let case = nodes();
+    if setxattr(case.path("app/raft/raft.redb"), NAME, &acl, XattrFlags::empty()).is_err() {
+        return skipped_tests::skip("the file system has no access control lists");
+    }
+    let assert_has_list = |file: &str| {
+        let mut found = [0; 64];
+        let size = getxattr(case.path(file), NAME, &mut found).expect(file);
+        assert_eq!(found[..size], acl, "{file}");
+    };
+    case.run(0, "raftlog backup app app.tgz; raftlog restore app.tgz restored");
+    case.prints(0, "stat -c %a restored/raft/raft.redb", "600");
+    case.out("migrate app --to fastlog --in-place");
+    assert_has_list("app/raft/raft.redb.fastlog/00000001.seg");
+    case.out("rollback app");
+    assert_has_list("app/raft/raft.redb");
+}
+
+#[test]
+fn a_stable_value_is_shown_only_with_state() {
+    const SECRET_IN_HEX: &str = "636f72726563742d686f727365";
+    let case = Case::empty();
+    for (name, secret) in [("a", "correct-horse"), ("b", "correct-horses")] {
+        let log = FastLog::on_disk(case.path(name), &Options::default()).unwrap();
+        let group = log.create_group(&GroupId::Unnamed).unwrap();
+        let mut batch = Batch::new();
+        batch.set_stable(group, b"snapshot", &StableValue::bytes(secret.as_bytes())).unwrap();
+        log.write(batch).unwrap();
+        log.close().unwrap();
+    }
+    for (command, code) in [("inspect a --json", 0), ("diff a b", 1), ("diff a b --json", 1)] {
+        let printed = case.says(command, code, &["sha256"]);
+        assert!(!printed.contains(SECRET_IN_HEX) && !printed.contains("horse"), "{printed}");
+        case.says(&format!("{command} --state"), code, &[SECRET_IN_HEX]);
+    }
 }

@@ -57,6 +57,8 @@ fn a_printed_command_repeats_only_the_writes_after_a_hole() {
     assert_eq!(script.matches("{ uncertain; write").count(), 0);
     assert_eq!(script.matches("{ probable ").count(), 0);
     case.says("verify consul", 0, &["consul/.raftlog/1/later-writes.sh"]);
+    case.says("discard consul", 12, &["consul/.raftlog/1/later-writes.sh", "--move-to"]);
+    case.out("discard consul --dry-run --allow-loss entries");
     let kept = case.stdout(0, "raftlog ls consul");
     let first_kept = kept.lines().next().unwrap();
     assert!(!script.contains(&format!("\"{first_kept}\"")), "{first_kept}");
