@@ -1,5 +1,9 @@
 //! A command whose result would lose data does not exit with 0.
 
+use raftlog::fastlog::{Batch, FastLog, Options};
+use raftlog::model::{ByteOrder, StableValue};
+use serde_json::json;
+
 use crate::support::case::Case;
 use crate::support::fixtures;
 
@@ -73,4 +77,39 @@ fn a_hint_does_not_depend_on_the_name_of_a_directory() {
     for name in ["dump", "export", "verify"] {
         assert_eq!(hints(name), usual, "{name}");
     }
+}
+
+#[test]
+fn a_key_is_found_in_a_command_that_is_json_inside_json() {
+    let case = Case::empty();
+    let database = redb::Database::create(case.path("raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let mut log = transaction.open_table(redb::TableDefinition::<u64, &[u8]>::new("log")).unwrap();
+    for index in 1..=20 {
+        let command = json!({"Set": {"key": format!("user/{index}")}}).to_string();
+        let row = json!({"Index": index, "Term": 1, "Type": 0, "Data": command.as_bytes()});
+        log.insert(index, row.to_string().as_bytes()).unwrap();
+    }
+    drop(log);
+    transaction.commit().unwrap();
+    drop(database);
+    let printed = case.attempt("raftlog dump raft.redb --key user/1").stdout;
+    assert_eq!(String::from_utf8_lossy(&printed).matches("user/1").count(), 1);
+}
+
+#[test]
+fn a_number_under_a_key_of_its_own_goes_to_redb_with_its_bytes() {
+    let case = Case::empty();
+    case.run(0, &format!("mkdir node; cp '{}' node", fixtures().join("dkron/raft.redb").display()));
+    case.out("migrate node --to fastlog --in-place");
+    let old = case.path("node/raft.redb");
+    let new = case.path("node/raft.redb.fastlog");
+    let (log, group) = FastLog::on_disk_replacing(new, old, None, &Options::default()).unwrap();
+    let mut batch = Batch::new();
+    let value = StableValue { integer: Some(ByteOrder::Big), ..StableValue::bytes(&[7; 8]) };
+    batch.set_stable(group, b"CurrentTerM", &value).unwrap();
+    log.write(batch).unwrap();
+    log.close().unwrap();
+    case.out("rollback node");
+    case.says("inspect node --state", 0, &["CurrentTerM", "0707070707070707"]);
 }

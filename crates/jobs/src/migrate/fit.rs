@@ -6,8 +6,10 @@ use crate::model::{
     Candidate, EntryFields, EntryKind, EntryRef, FlatEntry, LogState, SharedBytes, StateFields,
     TimeForm, Vote,
 };
-use crate::store::codec::{HASHICORP_KINDS, code_of_kind, convert_append_time, kind_of};
-use crate::store::{EntryBatch, Profile, VoteForm};
+use crate::store::codec::{
+    HASHICORP_KINDS, code_of_kind, convert_append_time, kind_of, stable_value,
+};
+use crate::store::{EntryBatch, Format, Profile, VoteForm};
 
 /// A format stores the kind of an entry as a numeric code. If the target does not support a kind,
 /// the entry keeps its code from the source, but with this bit set.
@@ -165,6 +167,14 @@ impl Fit {
             state.stable.retain(|key, _| !foreign_keys.contains(&key.as_slice()));
         }
         state.stable.retain(|key, _| self.holds_key(key));
+        // A row of redb has the same bytes, but only its key says whether they are a number.
+        for (key, value) in &mut state.stable {
+            if let Some(order) = value.integer
+                && self.target.format == Format::Redb
+            {
+                *value = stable_value(key, value.bytes.clone(), order);
+            }
+        }
         state
     }
 

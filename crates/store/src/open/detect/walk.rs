@@ -21,8 +21,6 @@ use raftlog_vfs::{FileKind, Fs, Metadata, is_file_system_folder};
 const DEPTH_MAX: usize = 5;
 /// Maximum number of files and directories that are checked.
 const NAMES_MAX: usize = 20_000;
-/// Maximum number of lines in [`DirectoryContents::seen`].
-const SEEN_MAX: usize = 20;
 /// Linux's errno for a loop of symbolic links.
 const ELOOP: i32 = 40;
 /// The description of a broken link.
@@ -149,17 +147,8 @@ impl DirectoryContents {
     }
 
     fn add_unreadable(&mut self, path: PathBuf, error: StoreError) {
-        self.note(error.to_string());
+        self.seen.push(error.to_string());
         self.unreadable_path.get_or_insert((path, error));
-    }
-
-    /// Adds a line to [`DirectoryContents::seen`].
-    fn note(&mut self, line: String) {
-        if self.seen.len() < SEEN_MAX {
-            self.seen.push(line);
-        } else if self.seen.len() == SEEN_MAX {
-            self.seen.push("and more".to_owned());
-        }
     }
 
     /// Searches the directory `dir`, and adds its subdirectories to `next`.
@@ -175,7 +164,8 @@ impl DirectoryContents {
         }
         if fastlog::is_archive(dir, &names) {
             // The log itself is elsewhere, and is read together with its archive.
-            self.note(format!("{}: the archive of a FastLog, not the log itself", dir.display()));
+            self.seen
+                .push(format!("{}: the archive of a FastLog, not the log itself", dir.display()));
             return Ok(());
         }
         if let Some(candidate) = directory_store(fs, dir)? {
@@ -200,7 +190,7 @@ impl DirectoryContents {
         {
             self.names_checked += 1;
             if self.names_checked > NAMES_MAX {
-                self.note(format!("more than {NAMES_MAX} names; the others were not checked"));
+                self.seen.push(format!("more than {NAMES_MAX} names; the others were not checked"));
                 return Ok(());
             }
             match fs.symlink_metadata(&path) {
@@ -223,7 +213,8 @@ impl DirectoryContents {
         next: &mut Vec<PathBuf>,
     ) {
         if is_file_system_folder(fs, &path) {
-            self.note(format!("{}: a folder of the file system, not searched", path.display()));
+            self.seen
+                .push(format!("{}: a folder of the file system, not searched", path.display()));
             return;
         }
         if is_leftover(&path) {
@@ -240,7 +231,7 @@ impl DirectoryContents {
                 self.expected_logs.push(ExpectedLog::proven(path))
             }
             FileKind::Link => self.unfollowed_links.push(path),
-            FileKind::Other => self.note(format!("{}: not a regular file", path.display())),
+            FileKind::Other => self.seen.push(format!("{}: not a regular file", path.display())),
         }
     }
 
@@ -268,7 +259,7 @@ impl DirectoryContents {
                 Ok((to, real_path)) if to.kind == FileKind::File => {
                     if !known.insert(real_path.clone()) {
                         let (path, real_path) = (path.display(), real_path.display());
-                        self.note(format!("{path}: a link to {real_path}"));
+                        self.seen.push(format!("{path}: a link to {real_path}"));
                         continue;
                     }
                     match content(fs, &path) {
@@ -291,10 +282,10 @@ impl DirectoryContents {
                 }
                 Ok((_, real_path)) => {
                     let (path, real_path) = (path.display(), real_path.display());
-                    self.note(format!("{path}: a link to {real_path}, not followed"));
+                    self.seen.push(format!("{path}: a link to {real_path}, not followed"));
                 }
                 Err(error) if is_broken_link(&error) => {
-                    self.note(format!("{}: {BROKEN_LINK}", path.display()));
+                    self.seen.push(format!("{}: {BROKEN_LINK}", path.display()));
                     self.broken_links.push((path, BROKEN_LINK));
                 }
                 Err(error) => {
@@ -310,7 +301,7 @@ impl DirectoryContents {
         match file_candidate(&path, size_bytes, &found) {
             Some(candidate) => self.candidates.push(candidate),
             None => {
-                self.note(format!("{}: {}", path.display(), found.describe()));
+                self.seen.push(format!("{}: {}", path.display(), found.describe()));
                 match found {
                     Content::State(_, log) => self.expected_logs.push(ExpectedLog::proven(log)),
                     Content::Placeholder(fastlog) => self.placeholders.push((path, fastlog)),

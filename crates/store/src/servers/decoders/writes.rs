@@ -21,10 +21,13 @@ impl Wanted<'_> {
         }
     }
 
-    /// Whether it is a string or a field name anywhere in `value`.
+    /// Whether it is a string or a field name anywhere in `value`, or in the JSON that such a string holds.
     pub fn is_in(self, value: &Value) -> bool {
         match value {
-            Value::String(text) => self.contains(text.as_bytes()),
+            Value::String(text) if self.contains(text.as_bytes()) => true,
+            Value::String(text) if text.starts_with(['{', '[']) => {
+                serde_json::from_str(text).is_ok_and(|inner| self.is_in(&inner))
+            }
             Value::Array(list) => list.iter().any(|value| self.is_in(value)),
             Value::Object(fields) => fields
                 .iter()
