@@ -9,7 +9,7 @@
 //! the rates of the slowest, the median and the fastest run.
 
 use raftlog::event::Unobserved;
-use raftlog::simulate::{Mode, Options, Shape, simulate};
+use raftlog::simulate::{Cases, Mode, Options, Shape, simulate};
 use raftlog::vfs::Clock;
 use raftlog::vfs::os::OsClock;
 use raftlog::vfs::sim::Torn;
@@ -28,9 +28,9 @@ fn options(steps: usize, segment_bytes: u64, torn: Torn) -> Options {
 
 fn images_per_second(options: &Options) -> u64 {
     let start = OsClock.monotonic();
-    let outcome = simulate(options, &OsClock, &mut Unobserved, &mut |_| {});
+    let simulation = simulate(options, &OsClock, &mut Unobserved, &mut |_| {}, Cases::Described);
     let took = OsClock.monotonic().saturating_sub(start);
-    let modes = outcome.result.modes.iter();
+    let modes = simulation.outcome.result.modes.iter();
     // `nested` counts the images from a second power cut, during or after recovery from the first.
     let images: u64 = modes.map(|mode| mode.images_distinct + mode.nested).sum();
     images * 1_000_000 / (took.as_micros() as u64).max(1)
