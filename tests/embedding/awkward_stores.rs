@@ -75,6 +75,13 @@ fn the_keys_of_an_earlier_import_must_be_confirmed_once_its_store_is_gone() {
 }
 
 #[test]
+fn an_encoding_that_an_earlier_release_has_taken_from_zeros_is_asked_for() {
+    let case = nodes();
+    case.says("inspect zero-mark", 0, &["only zeros"]);
+    case.says("rollback zero-mark", 12, &["last_purged", "only zeros", "--redb-layout"]);
+}
+
+#[test]
 fn no_answer_may_contradict_the_old_file() {
     let case = nodes();
     let layout = confirmed_layout(&case.raftlog(3, "inspect other-key --layout").0);

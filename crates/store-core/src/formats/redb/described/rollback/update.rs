@@ -509,6 +509,28 @@ impl<'u> Update<'u> {
                 == self.stable.get(&key).map(|old| &*old.bytes)
     }
 
+    /// Whether release 0.9.0 or an earlier one has given `record` a width and a byte order that no other number
+    /// of the application shows.
+    fn was_guessed_from_zeros(&self, record: &Record) -> bool {
+        let is_zero = |record: &Record| {
+            let stored = self.state.stable.get(&record.stable_key());
+            stored.is_some_and(|stored| stored.bytes.iter().all(|byte| *byte == 0))
+        };
+        if !is_zero(record)
+            || self.description.is_corrected
+            || RedbNote::read(&self.state.note).is_seen_certain
+        {
+            return false;
+        }
+        let layout = &self.description.layout;
+        let mut examples = Vec::from_iter(layout.log.term.iter().chain(&layout.log.index));
+        for other in layout.records.iter().filter(|other| !is_zero(other)) {
+            examples.extend(other.fields.values());
+        }
+        let shown = Vec::from_iter(examples.into_iter().filter_map(fixed_number));
+        record.fields.values().filter_map(fixed_number).any(|number| !shown.contains(&number))
+    }
+
     /// The bytes of a record after the changes; `None` if its row goes away.
     fn written(
         &self,
@@ -537,6 +559,9 @@ impl<'u> Update<'u> {
         }
         if old.is_none() && self.description.is_incomplete(record) {
             return Err("the node has no such record yet, and the layout lists it as `incomplete`");
+        }
+        if matches!(of, Type::Bytes(_)) && self.was_guessed_from_zeros(record) {
+            return Err("the old file had only zeros there, which show no encoding");
         }
         if old.is_some_and(|old| may_have_checksum(record, old)) {
             return Err("the record may have a checksum");
@@ -583,6 +608,12 @@ impl<'u> Update<'u> {
             (_, false) => Err("the values of its other fields are not known"),
         }
     }
+}
+
+/// The form of `field`, if it is a number of several bytes with a fixed width.
+fn fixed_number(field: &Field) -> Option<Number> {
+    let Step::Plain(Form::Number(number)) = field.steps.last()? else { return None };
+    (number.width() > Some(1)).then_some(*number)
 }
 
 fn reads_as(field: &Field, (of, bytes): (&Type, &[u8]), value: &Value<'_>) -> bool {
