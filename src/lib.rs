@@ -38,7 +38,9 @@ pub use raftlog_fastlog as fastlog;
 #[doc(inline)]
 pub use raftlog_jobs::dual;
 #[doc(hidden)]
-pub use raftlog_jobs::{archive, change, compact, decode, gate, keys, node, runbook};
+pub use raftlog_jobs::{
+    archive, change, compact, decode, deleted_files, gate, keys, node, runbook,
+};
 #[doc(no_inline)]
 pub use raftlog_jobs::{
     assess, backup, compare, in_place, inspect, live, migrate, repair, rewind, verify,

@@ -41,7 +41,15 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
     (
         "crates/jobs/src",
         &[
-            &["archive", "copy", "decode", "histogram", "layout_file", "rehearsal"],
+            &[
+                "archive",
+                "copy",
+                "decode",
+                "deleted_files",
+                "histogram",
+                "layout_file",
+                "rehearsal",
+            ],
             &["change", "node"],
             &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
             &["state_store"],

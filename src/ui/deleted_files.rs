@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::live::deleted::{DeletedFile, DeletedFiles, Remains};
+use crate::deleted_files::{DeletedFile, DeletedFiles, Remains};
 use crate::model::remedy::Loss;
 use crate::store::unused_name;
 use crate::ui::failure::Failure;

@@ -13,6 +13,8 @@ pub mod compare;
 mod copy;
 #[doc(hidden)]
 pub mod decode;
+#[doc(hidden)]
+pub mod deleted_files;
 pub mod dual;
 #[doc(hidden)]
 pub mod gate;

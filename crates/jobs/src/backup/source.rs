@@ -18,7 +18,7 @@ use crate::backup::missing_state::excluded_fault;
 use crate::backup::special_files::{OnDisk, SpecialFiles};
 use crate::backup::state::is_trimmed;
 use crate::backup::{Error, Scope, io_error};
-use crate::live::deleted::stores_in_use;
+use crate::deleted_files::stores_in_use;
 use crate::migrate::layout_file::confirmed_in;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, Severity};

@@ -10,7 +10,7 @@ use crate::change::files::{exists, failed, files_below};
 use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
-use crate::live::deleted::stores_in_use;
+use crate::deleted_files::stores_in_use;
 use crate::rehearsal;
 use crate::store::journal::resolved;
 use crate::store::open::lock_shared;

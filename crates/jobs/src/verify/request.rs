@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::{self, Spooled};
+use crate::deleted_files::stores_in_use;
 use crate::event::Observer;
-use crate::live::{self, deleted::stores_in_use};
+use crate::live;
 use crate::model::GroupId;
 use crate::source::NamedSource;
 use crate::store::open::app_files::has_no_tables;
