@@ -426,7 +426,7 @@ fn tikv_regions_keep_their_hard_state_as_a_stable_key() {
     let path = unpack(TIKV, dir.path());
     let copy = migrate(&path, dir.path().join("copy"), "fastlog", &[]);
     for store in [&path, &copy] {
-        let (_, report) = run_json(&["inspect", text(store)]);
+        let (_, report) = run_json(&["inspect", text(store), "--state"]);
         let groups = report["result"]["groups"].as_array().expect("groups");
         let values = groups.iter().map(|group| &group["stable"]["hard_state"]["hex"]);
         let expected = ["08091004181d", "080810031821", "080810031821", "080810031821"];

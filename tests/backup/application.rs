@@ -32,8 +32,7 @@ fn write_state(shell: &Case, path: &str, value: &str) {
 }
 
 fn verdict(shell: &Case, path: &str) -> Value {
-    let printed = shell.run(0, &format!("raftlog verify {path} --json"));
-    serde_json::from_str::<Value>(&printed).unwrap()["result"]["stores"][0].take()
+    shell.json(&format!("verify {path}"))["result"]["stores"][0].take()
 }
 
 #[test]
@@ -43,12 +42,12 @@ fn a_backup_names_the_files_that_it_leaves_out() {
         let shell = nodes(format);
         shell.run(0, "echo started > late/app.log");
         for source in [log, "late --exclude state.bin"] {
-            shell.prints(0, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
-            shell.prints(0, "raftlog verify b.tar", "backup of the log only");
+            shell.prints(3, &format!("rm -f b.tar && raftlog backup {source} b.tar"), "R107");
+            shell.prints(3, "raftlog verify b.tar", "left out: state.bin");
             let scope = &verdict(&shell, "b.tar")["backup"]["scope"];
             assert_eq!(scope["left_out"], json!(["state.bin"]), "{source}");
         }
-        shell.prints(0, &format!("raftlog backup {log} quiet.tar --quiet"), "state.bin");
+        shell.prints(3, &format!("raftlog backup {log} quiet.tar --quiet"), "state.bin");
         shell.run(0, "raftlog backup late whole.tar --exclude app.log");
         shell.prints(0, "raftlog verify whole.tar", "complete backup");
         shell.prints(0, "raftlog verify whole.tar", UNCHECKED);
@@ -79,7 +78,7 @@ fn no_name_beside_the_log_means_anything() {
             shell.run(0, "rm -rf node b.tar && cp -a late node && rm node/state.bin");
             shell.run(0, &format!("mkdir node/{name} && cp late/state.bin node/{name}"));
             shell.run(0, "raftlog verify node");
-            shell.run(0, &format!("raftlog backup node b.tar --exclude {name}"));
+            shell.run(3, &format!("raftlog backup node b.tar --exclude {name}"));
             shell.run(3, "raftlog restore early.tar node --in-place --allow-loss");
             assert!(shell.path("node").join(name).exists(), "{format}, {name}");
         }
@@ -141,7 +140,7 @@ fn a_purged_log_that_is_restored_alone_leaves_the_state_in_place() {
     let shell = nodes("redb");
     write_state(&shell, "late/sm.redb", "value");
     shell.run(0, "touch -t 202001010000 late/* && cp -a late before");
-    shell.run(0, "raftlog backup late/log.redb log.tar && rm late/log.redb");
+    shell.run(0, "raftlog backup late/log.redb log.tar --alone && rm late/log.redb");
     shell.run(0, "raftlog restore log.tar late --in-place --allow-loss all,other-files");
     shell.run(0, "diff -r before late -x .raftlog");
 

@@ -565,7 +565,7 @@ fn damage_in_the_log_of_a_restored_member_does_not_make_its_store_foreign() {
 fn what_etcd_3_4_has_just_restored_serves_as_a_base() {
     let case = Case::of("etcd-old-members");
     case.run(0, "cp -r fresh lost && rm lost/member/snap/db");
-    case.says("rewind lost --before 2 --base fresh --out new", 0, &[]);
+    case.says("rewind lost --before 2 --base fresh --out new", 3, &["another history"]);
     assert_eq!(case.verdict("new"), "yes yes");
     // The store of another cluster does not pass for a restored one.
     case.run(0, "cp without-log/member/snap/db fresh/member/snap/");

@@ -57,7 +57,7 @@ fn every_command_reads_copies_and_a_base_in_parts() {
     stdout_of(0, &["migrate", log, copy, "--to", "fastlog"]);
     stdout_of(0, &["diff", log, copy]);
     assert!(!stdout_of(0, &["inspect", copy, "--records"]).contains(base_part));
-    stdout_of(0, &["backup", log, archive]);
+    stdout_of(0, &["backup", log, archive, "--alone"]);
     stdout_of(0, &["restore", archive, restored]);
     stdout_of(0, &["diff", log, restored]);
 }

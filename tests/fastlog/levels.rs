@@ -33,7 +33,7 @@ fn copies_keep_the_level_of_a_conversion_and_not_that_of_the_last_start() {
 
         let report = case.json("migrate log migrated --to fastlog");
         assert_eq!(report["result"]["durability"], default.as_i8());
-        case.run(0, "raftlog backup log log.tar; raftlog restore log.tar restored");
+        case.run(0, "raftlog backup log log.tar --alone; raftlog restore log.tar restored");
         for copy in ["migrated", "restored", "log"] {
             assert_eq!(start(&case, copy, None), default, "{copy}");
         }

@@ -112,8 +112,10 @@ fn repeat_and_check(name: &str, sample: &str, check: impl Fn(&Release)) {
                 && command.contains("--before-start")
                 && code == 1
                 && format!("{out}{err}").contains("--to fastlog --in-place");
+            // A purged log without the state beside it is no longer a sound backup.
+            let lacks_state = code == 3 && format!("{out}{err}").contains("Add --alone");
             assert!(
-                succeeded || needs_upgrade,
+                succeeded || needs_upgrade || lacks_state,
                 "{release}: {command}: exit code {code}\n{out}{err}"
             );
         }

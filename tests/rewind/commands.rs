@@ -111,7 +111,7 @@ fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
     case.refuses("trimmed --before 244", "no intact state");
     case.says(
         "rewind trimmed --before 244 --base saved.snap --out saved -v",
-        0,
+        3,
         &["from saved.snap"],
     );
     assert_eq!(case.verdict("saved"), "yes yes");

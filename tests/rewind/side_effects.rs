@@ -327,7 +327,15 @@ fn an_only_member_is_told_its_next_steps() {
     let steps = start["remedy"]["steps"].as_array().unwrap().iter();
     let rebuild =
         steps.filter_map(|it| it["command"].as_str()).next().unwrap().replace("BACKUP", "night.db");
-    let report = case.json(rebuild.strip_prefix("raftlog ").unwrap());
+    // Without its store, nothing shows that the snapshot is from this node.
+    let refusal = case.run(12, &rebuild);
+    let report = case.json(
+        crate::support::raftlog_commands(&refusal)
+            .last()
+            .unwrap()
+            .strip_prefix("raftlog ")
+            .unwrap(),
+    );
     assert_eq!((&report["exit_code"], case.verdict("member1").as_str()), (&json!(0), "yes yes"));
 }
 

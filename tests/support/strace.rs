@@ -19,7 +19,8 @@ pub fn calls(dir: &Path, arguments: &[&str]) -> Option<Vec<String>> {
     strace.args(["-f", "-y", "-e", "trace=/^(pwrite|fsync|fdatasync|fchmod|rename)", "-o"]);
     strace.arg(trace.path()).arg(raftlog_path()).args(arguments);
     let output = strace.current_dir(dir).stdin(Stdio::null()).output().expect("strace runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let has_at_most_warnings = matches!(output.status.code(), Some(0 | 3));
+    assert!(has_at_most_warnings, "{}", String::from_utf8_lossy(&output.stderr));
     let trace = fs::read_to_string(trace.path()).expect("the trace");
     Some(trace.lines().filter(|line| line.contains('(')).map(str::to_owned).collect())
 }

@@ -44,7 +44,8 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
 fn the_way_without_a_backup_leaves_a_rebuilt_node_alone() {
     let case = Case::of("only-voters");
     let report = case.json("repair etcd --out new");
-    case.rebuild("etcd", commands_of(&report["remedy"])[0], "etcd.snap");
+    let rebuild = format!("{} --allow-loss entries", commands_of(&report["remedy"])[0]);
+    case.rebuild("etcd", &rebuild, "etcd.snap");
     for command in [commands(&report), commands_of(&report["remedy"])].concat() {
         // A stale step may be refused, or lack its backup.
         let done = case.attempt(command);

@@ -18,7 +18,7 @@ fn no_command_restores_a_backup_that_may_be_foreign_or_is_damaged() {
         &case.dir.join("other"),
     );
     zero_block_of(&case.dir.join("node"), &payload(1, 20, 1)[32..], 16);
-    case.says("backup other foreign.tar", 0, &[]);
+    case.says("backup other foreign.tar --alone", 0, &[]);
     case.says("backup node damaged.tar", 3, &[]);
     for base in ["foreign.tar", "damaged.tar"] {
         let printed = case.says(&format!("verify node --sole-voter --base {base}"), 1, &[]);

@@ -120,13 +120,15 @@ fn state_is_shown_decoded_and_raw() {
     let value = serde_json::to_value(overview_of(&store).overview).expect("serialises");
     let group = &value["groups"][0];
     assert_eq!(group.get("group"), Some(&serde_json::Value::Null));
+    let shown =
+        |key: &str| ["hex", "u64", "text", "size_bytes"].map(|field| &group["stable"][key][field]);
     assert_eq!(
-        group["stable"],
-        serde_json::json!({
-            "CurrentTerm": { "hex": "0000000000000007", "u64": 7, "text": null },
-            "LastVoteCand": { "hex": "6e313a3830", "u64": null, "text": "n1:80" },
-            "hex:ff": { "hex": "0a", "u64": null, "text": null },
-        })
+        serde_json::json!(["CurrentTerm", "LastVoteCand", "hex:ff"].map(shown)),
+        serde_json::json!([
+            ["0000000000000007", 7, null, 8],
+            ["6e313a3830", null, "n1:80", 5],
+            ["0a", null, null, 1],
+        ])
     );
     assert_eq!(
         group["hard_state"],

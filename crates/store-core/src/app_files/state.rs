@@ -21,6 +21,11 @@ use raftlog_vfs::{FileKind, Fs};
 /// The first bytes of a SQLite database.
 pub const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 
+/// Whether `path` is a file that begins as a database of SQLite does.
+pub fn is_sqlite(fs: &dyn Fs, path: &Path) -> bool {
+    has_bytes_at(fs, path, 0, SQLITE_MAGIC).unwrap_or(false)
+}
+
 /// What is known of the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateStore {
@@ -147,8 +152,8 @@ impl StateStore {
         let is_redb = |file: &Path| kind_of_store(fs, file) == Some(StoreKind::Redb);
         let listed = fs.list(path).ok();
         let is_empty = listed.as_ref().map_or(kind_of_store(fs, path).is_none(), Vec::is_empty);
-        let is_sqlite = listed.is_none() && has_bytes_at(fs, path, 0, SQLITE_MAGIC)?;
-        if (listed.is_some() || is_sqlite) && self.kind == Some(StoreKind::Redb) {
+        let has_sqlite = listed.is_none() && has_bytes_at(fs, path, 0, SQLITE_MAGIC)?;
+        if (listed.is_some() || has_sqlite) && self.kind == Some(StoreKind::Redb) {
             return Ok(Some(if is_empty { StateFault::NotRedb } else { StateFault::Replaced }));
         }
         let is_complete = groups.iter().all(|(_, group)| purged_up_to(group).is_none());
@@ -157,7 +162,7 @@ impl StateStore {
         }
         // A start on a file that has lost its header records another kind.
         let is_named_redb = path.extension().is_some_and(|ending| ending == "redb");
-        let was_redb = self.kind == Some(StoreKind::Redb) || (is_named_redb && !is_sqlite);
+        let was_redb = self.kind == Some(StoreKind::Redb) || (is_named_redb && !has_sqlite);
         let file = match &listed {
             // A store may be a directory with its redb file in it.
             Some(files) => files.iter().map(PathBuf::as_path).find(|file| is_redb(file)),
