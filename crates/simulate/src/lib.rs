@@ -48,21 +48,19 @@ mod worst_crash;
 
 pub use case::Case;
 pub use check::Check;
-pub use cluster::ClusterResult;
 pub use group_loss::{GroupLoss, GroupView};
 pub use jobs::{
-    Cuts, FileTree, JobMoment, JobPaths, JobResult, TargetJob, copy_file_tree,
-    cut_power_at_every_moment, moments_of_job, replay_job, save_image,
+    JobPaths, TargetJob, copy_file_tree, cut_power_at_every_moment, moments_of_job, replay_job,
+    save_image,
 };
 pub use latency::{DiskModel, measure_disk};
 pub use mode::{Flushing, Mode, Strategy};
 pub use options::{Engine, IMAGES, Options, Stop};
 pub use outcome::{
-    AckTimes, Bound, DiskShape, FaultResult, Finding, Flush, ModeResult, Outcome, Promise,
-    Quantiles, Simulated, Summary, Windows, WorkloadShape,
+    Bound, DiskShape, Finding, Flush, ModeResult, Outcome, Promise, Simulated, Summary, Windows,
 };
 pub use real_speed::SpeedTest;
-pub use replay::{Error, FirstBad, Found, Replayed, replay};
+pub use replay::{Error, Found, Replayed, replay};
 pub use run::{Cases, Simulation, simulate};
 pub use shape::{LogSample, Shape, ShapeText, StepList, busiest_second, sample_of, shape_of};
 pub use throughput::{CALLERS, estimated_entries_per_s};

@@ -135,9 +135,10 @@ pub use manifest::{
     DirectoryLine, FileLine, GroupNote, HardStateNote, LayoutNote, Manifest, NotPacked,
     SnapshotLine, Tool, Verdict, VerdictFinding, VerdictPlace, VoteNote,
 };
+pub(crate) use mounted::Mounted;
 pub(crate) use mounted::mount_innermost;
 #[doc(hidden)]
-pub use mounted::{Mounted, mount, mount_log};
+pub use mounted::{mount, mount_log};
 pub use pack::Request;
 #[doc(hidden)]
 pub use part::Part;

@@ -49,9 +49,9 @@ pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
 pub(crate) use files::duplicate;
 pub use imported::ImportedStore;
+pub(crate) use recorded_modes::RecordedAttributes;
+pub(crate) use recorded_modes::RecordedModes;
 pub(crate) use recorded_modes::{OriginalFiles, RestoredNode};
-#[doc(hidden)]
-pub use recorded_modes::{RecordedAttributes, RecordedModes};
 
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};
 pub use later_writes::later_writes_script;

@@ -38,7 +38,7 @@ use member::Condition;
 pub use member::Member;
 pub use newer_file::NewerFile;
 pub use recovery::Recovery;
-pub use survivor::IntactStore;
+pub(crate) use survivor::IntactStore;
 
 /// The files that the operator has given. No server is running on them.
 pub struct Planner<'p> {

@@ -70,8 +70,6 @@ use plan::Plan;
 use replayed_state::ReplayedState;
 
 pub use beyond::BeyondLog;
-#[doc(hidden)]
-pub use outcome::SecondCluster;
 pub use outcome::{Error, LeftOut, Refusal, Rewound};
 #[doc(hidden)]
 pub use rescue::Rescue;

@@ -13,5 +13,6 @@ mod promise;
 pub(crate) use diagnosis::{FailedCheck, judge};
 pub(crate) use history::{History, Loss, OpNumber, Promises, TERM_KEY, VOTE_KEYS};
 pub(crate) use model::{Change, Changes, GroupContents, Model, State, digest_of};
+pub(crate) use promise::ModePromise;
 pub(crate) use promise::raft_fastlog_row;
-pub use promise::{AckStage, Age, MayLose, ModePromise, SYNC_INTERVAL, promise_of};
+pub use promise::{AckStage, Age, MayLose, SYNC_INTERVAL, promise_of};

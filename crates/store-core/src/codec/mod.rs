@@ -26,7 +26,8 @@ mod wal_log;
 pub use append_time::{convert_append_time, time_in_form};
 pub(crate) use bincode2::put_bincode2_number;
 pub use bincode2::read_bincode2_number;
-pub use decoded::{DecodedHead, DecodedLog, entry_faults};
+pub(crate) use decoded::DecodedLog;
+pub use decoded::{DecodedHead, entry_faults};
 pub use openraft::{Encoding, LeaderIdForm};
 pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode_in, kind_of, peer_list};
 #[doc(hidden)]
@@ -36,8 +37,7 @@ pub use raft_protobuf::{Flavor, hard_state_of as raft_hard_state, kind_of as raf
 pub use stable::{hard_state, integer_fault, stable_to_store, stable_value};
 pub use value::ValueCodec;
 pub use wal_log::{
-    WAL_OVERHEAD_BYTES, WalHead, WalLeadingFields, decode_wal, encode_wal, read_wal_leading_fields,
-    usual_wal_head, wal_head,
+    WAL_OVERHEAD_BYTES, decode_wal, encode_wal, read_wal_leading_fields, usual_wal_head, wal_head,
 };
 
 #[cfg(test)]

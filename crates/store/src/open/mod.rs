@@ -51,7 +51,7 @@ pub use hidden_log::hidden_log;
 #[doc(hidden)]
 pub use kept_logs::{kept_beside, kept_log};
 #[doc(hidden)]
-pub use later_conversion::{OldLogFinding, check_old_log, outdated_conversion};
+pub use later_conversion::{check_old_log, outdated_conversion};
 #[doc(hidden)]
 pub use missing_fastlog::check_missing_fastlog;
 #[doc(hidden)]

@@ -50,9 +50,10 @@ pub mod undo;
 use raftlog_model::Remedy;
 
 pub use advice::Advisor;
+pub(crate) use commands::Commands;
 pub(crate) use commands::is_of_known_server;
 #[doc(hidden)]
-pub use commands::{Commands, owner_of_commands, owner_of_requests};
+pub use commands::{owner_of_commands, owner_of_requests};
 #[doc(hidden)]
 pub use facts::{Facts, IdFile, Recovers, Saved, SavedForm};
 #[doc(hidden)]

@@ -13,7 +13,8 @@ mod salvage;
 mod set;
 mod walk;
 
-pub use catch::{Catch, Catcher, Linked, Pair};
+pub(crate) use catch::Catch;
+pub use catch::{Catcher, Linked, Pair};
 #[cfg(any(feature = "memory", test))]
 pub use counting_file::CountingFile;
 pub use heads::{CheckedEntries, HEAD_RUNS_MAX};

@@ -72,8 +72,7 @@ impl NamedKey {
     }
 
     /// Adds the `new` answers to the `known` ones. Each replaces an earlier one for its role or its key.
-    #[doc(hidden)]
-    pub fn add_all(known: &mut Vec<NamedKey>, new: &[NamedKey]) {
+    pub(crate) fn add_all(known: &mut Vec<NamedKey>, new: &[NamedKey]) {
         for key in new {
             if known.contains(key) {
                 continue;

@@ -74,7 +74,7 @@ pub use saved::{SavedStore, check_etcdctl_backup};
 pub use segments::segment_paths;
 pub(crate) use start::{SNAP_DIR, snap_dir};
 #[doc(hidden)]
-pub use usage::{KeyValueFile, Measured, StoredRevision};
+pub use usage::{KeyValueFile, Measured};
 pub(crate) use values::{Alarm, Change, alarms, revision_of};
 
 /// The stable key for the member id.

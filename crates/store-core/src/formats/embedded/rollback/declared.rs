@@ -46,8 +46,7 @@ impl Rollback<'_> {
     ///
     /// # Errors
     /// If that state cannot be read.
-    #[doc(hidden)]
-    pub fn completed_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+    pub(crate) fn completed_state(&self, group: &GroupId) -> Result<LogState, StoreError> {
         Ok(self.completed(self.store.state(group)?))
     }
 
@@ -62,8 +61,7 @@ impl Rollback<'_> {
     ///
     /// # Errors
     /// `Refused`, and the errors of the store.
-    #[doc(hidden)]
-    pub fn refuse_contradictions(&self, groups: &[GroupId]) -> Result<(), StoreError> {
+    pub(crate) fn refuse_contradictions(&self, groups: &[GroupId]) -> Result<(), StoreError> {
         for group in groups {
             self.declared_state(group, self.store.state(group)?)?;
         }
