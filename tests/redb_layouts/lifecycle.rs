@@ -1,4 +1,5 @@
-//! Takes a drawn node through a backup, a conversion and a rollback, without any help for raftlog.
+//! Takes a drawn node through a backup, a conversion and a rollback, without any help for raftlog. Half
+//! of the stores have a hard [`Style`].
 //! For every seed:
 //!
 //! 1. A reading that is not marked as a guess is the true one, and the node is not `DAMAGED`, with or
@@ -23,7 +24,8 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::generator::{Design, Files, History, RaftRsStore, Start, pick};
+use super::check_each;
+use super::generator::{Design, Files, History, RaftRsStore, Start, Style, pick};
 use super::property::seeds_or;
 use super::rollback::run_on_engine;
 use super::rules::{read_fastlog_at, runs};
@@ -35,7 +37,7 @@ const FASTLOG: &str = "n/raft.redb.fastlog";
 const STATE: &str = "n/state.redb";
 const SAMPLE_MIN: u64 = 12;
 /// The share of all seeds whose outcome must be `Right`.
-const RIGHT_PERCENT_MIN: [(&str, u64); 2] = [("conversions", 65), ("rollbacks", 40)];
+const RIGHT_PERCENT_MIN: [(&str, u64); 2] = [("conversions", 65), ("rollbacks", 30)];
 
 #[derive(Debug)]
 pub enum Application {
@@ -73,16 +75,34 @@ impl Node {
         node
     }
 
-    fn draw(rng: &mut Rng) -> Node {
-        if rng.u8(..4) > 0 {
+    fn draw(rng: &mut Rng, style: Style) -> Node {
+        if rng.u8(..4) > 0 && style != Style::EqualNumbers {
             let (store, histories) = RaftRsStore::draw(rng);
-            return Node::new(Application::RaftRs(store), histories);
+            return Node::new(Application::RaftRs(RaftRsStore { style, ..store }), histories);
         }
         let start = pick(rng, &[Start::Unpurged, Start::Purged, Start::Purged]);
-        let design = Design::with_marks(rng, start);
+        let design = Design { style, ..Design::with_marks(rng, start) };
         let history = |group| History::at_start(rng, group, (start, 1));
-        let histories = design.groups().into_iter().map(history).collect();
+        let mut histories = Vec::from_iter(design.groups().into_iter().map(history));
+        for history in histories.iter_mut().filter(|_| style == Style::EqualNumbers) {
+            history.commit = history.last().map_or(0, |at| at.index);
+        }
         Node::new(Application::OwnRaft(Box::new(design)), histories)
+    }
+
+    /// Tries `command` with the declaration that contradicts the file, and without it if that is refused.
+    fn as_declared(&mut self, command: &str) -> (i32, Value) {
+        let style = match &self.application {
+            Application::OwnRaft(design) => design.style,
+            Application::RaftRs(store) => store.style,
+        };
+        if let Style::Contradicted(key) = style {
+            let (code, report) = self.with_dry_run(&format!("{command} --redb-key {key}"));
+            if [0, 3].contains(&code) {
+                return (code, report);
+            }
+        }
+        self.with_dry_run(command)
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -208,9 +228,9 @@ impl Node {
 
     pub fn convert(&mut self) -> Outcome {
         let command = "migrate n --to fastlog --in-place";
-        let (mut code, mut report) = self.with_dry_run(command);
+        let (mut code, mut report) = self.as_declared(command);
         if code == 12 {
-            (code, report) = self.with_dry_run(&format!("{command} --other-tables-to {STATE}"));
+            (code, report) = self.as_declared(&format!("{command} --other-tables-to {STATE}"));
         }
         if ![0, 3].contains(&code) {
             return Outcome::Refused;
@@ -272,7 +292,7 @@ impl Node {
 
     pub fn roll_back(&mut self, flags: &str) -> Outcome {
         let command = format!("rollback n {flags}");
-        let (code, report) = self.with_dry_run(&command);
+        let (code, report) = self.as_declared(&command);
         if ![0, 3].contains(&code) {
             let violation =
                 format!("forecast: the rollback is refused: {}", report["error"]["message"]);
@@ -291,16 +311,23 @@ impl Node {
     }
 }
 
-/// The outcomes of the conversion and the rollback, and the violations.
+/// The outcomes of the conversion and the rollback of a plain store, and the violations.
 pub fn check(seed: u64) -> ([Outcome; 2], Vec<String>) {
+    check_in_style(seed, Style::Plain)
+}
+
+fn check_in_style(seed: u64, style: Style) -> ([Outcome; 2], Vec<String>) {
     let rng = &mut Rng::with_seed(seed);
-    let mut node = Node::draw(rng);
+    let mut node = Node::draw(rng, style);
     node.check_readings();
     node.check_backup();
     let conversion = node.convert();
     let has_run = conversion <= Outcome::RightWithoutMark && node.run(rng, usize::MAX);
     let rollback = if has_run { node.roll_back("") } else { Outcome::NotTried };
-    println!("seed {seed}: conversion {conversion:?}, rollback {rollback:?}");
+    let forecast = if node.promises_rollback { "promised" } else { "asked" };
+    println!(
+        "seed {seed}: {style:?}, conversion {conversion:?}, {forecast}, rollback {rollback:?}"
+    );
     if !node.violations.is_empty() {
         println!("  {:?}", node.application);
         if let Some(kept) = env::var_os("RAFTLOG_LAYOUT_KEEP") {
@@ -317,7 +344,8 @@ fn a_conversion_does_what_it_foretold_and_changes_no_value() {
     let mut violations = Vec::new();
     let seeds = seeds_or(ci_or_deep(SAMPLE_MIN, 200));
     for seed in seeds.clone() {
-        let Ok((outcomes, mut found)) = catch_unwind(|| check(seed)) else {
+        let style = Style::draw(&mut Rng::with_seed(!seed));
+        let Ok((outcomes, mut found)) = catch_unwind(|| check_in_style(seed, style)) else {
             violations.push(format!("seed {seed}: the test has panicked"));
             continue;
         };
@@ -336,4 +364,12 @@ fn a_conversion_does_what_it_foretold_and_changes_no_value() {
             assert!(right * 100 >= seeds.end * percent_min, "too few right {changes}: {count:?}");
         }
     }
+}
+
+/// In the first four stores, a table with a row for each group is the purge mark, and its name does not say so.
+/// The last one has its unread mark among hundreds of entries.
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn an_unread_purge_mark_is_not_taken_for_an_absent_one() {
+    check_each([66, 407, 85, 472, 243], |seed| assert_eq!(check(*seed).1, [""; 0]));
 }

@@ -6,6 +6,7 @@ use super::encoding::{Serialiser, Wrapper};
 use super::marks::Marks;
 use super::pick;
 use super::steps::Start;
+use super::styles::Style;
 use crate::redb_layouts::tables::Type;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,6 +129,7 @@ pub struct Design {
     pub machine: Machine,
     /// `None` if the only such record is the purge mark of a purged log.
     pub marks: Option<Marks>,
+    pub style: Style,
 }
 
 impl Design {
@@ -169,6 +171,7 @@ impl Design {
             is_purged: rng.u8(..5) < 2,
             machine,
             marks: None,
+            style: Style::Plain,
         }
     }
 

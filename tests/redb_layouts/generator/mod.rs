@@ -9,6 +9,7 @@ mod raft_rs;
 mod records;
 mod rows;
 mod steps;
+mod styles;
 mod tree;
 
 use std::collections::BTreeMap;
@@ -30,6 +31,7 @@ pub use self::history::{History, Position};
 pub use self::marks::Tail;
 pub use self::raft_rs::{Grouping, MarkEncoding, RaftRsStore};
 pub use self::steps::{Start, Step};
+pub use self::styles::Style;
 
 pub fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
     // The numbers that `usize` draws would depend on the platform.
@@ -109,6 +111,7 @@ impl Design {
             }
         }
         self.add_machine(&mut files.contents);
+        self.style.add_tables(&mut files.contents, histories);
         files
     }
 

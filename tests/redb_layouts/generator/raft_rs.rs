@@ -9,7 +9,7 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::storage::MemStorage;
 use raftlog_raft_rs::{Error, LogStore};
 
-use super::{Files, History, Position, Serialiser, Start, Step, add_machine_table, pick};
+use super::{Files, History, Position, Serialiser, Start, Step, Style, add_machine_table, pick};
 use crate::redb_layouts::tables::{Cell, Contents, Type};
 
 /// How the tables and the keys name a group.
@@ -47,6 +47,7 @@ pub struct RaftRsStore {
     /// The key and the value of a number that each group stores, and that is no part of the log.
     pub counter: Option<(&'static str, u64)>,
     pub has_machine: bool,
+    pub style: Style,
 }
 
 impl History {
@@ -104,6 +105,7 @@ impl RaftRsStore {
             has_blank_mark: false,
             counter: None,
             has_machine: false,
+            style: Style::Plain,
         }
     }
 
@@ -130,6 +132,7 @@ impl RaftRsStore {
             has_blank_mark: rng.u8(..3) == 0,
             counter: (rng.u8(..3) == 0).then_some((counter_key, counter_value)),
             has_machine: rng.u8(..3) == 0,
+            style: Style::Plain,
         };
         let groups = match grouping {
             OneGroup => vec![None],
@@ -195,6 +198,9 @@ impl RaftRsStore {
 
     fn place_of_record(&self, group: u64, name: &str) -> (String, Type, Cell) {
         match self.grouping {
+            Grouping::OneGroup if self.style == Style::SeveralTables && name == self.mark_key => {
+                ("progress".to_owned(), Type::Str, Cell::text(name))
+            }
             Grouping::OneGroup => ("raft_meta".to_owned(), Type::Str, Cell::text(name)),
             Grouping::TablesPerGroup => (format!("raft_meta_{group}"), Type::Str, Cell::text(name)),
             Grouping::Tuples => {
@@ -226,7 +232,12 @@ impl RaftRsStore {
             if let Some((key, value)) = self.counter {
                 set(self.place_of_record(group, key), Some(value.to_be_bytes().into()));
             }
+            if let Style::ByteCount(key) = self.style {
+                let count = history.byte_count().to_be_bytes();
+                set(self.place_of_record(group, key), Some(count.into()));
+            }
         }
+        self.style.add_tables(&mut files.contents, histories);
         if self.has_machine {
             add_machine_table(&mut files.contents);
         }

@@ -49,6 +49,7 @@ impl Design {
             Records::One { name, is_vote_first } => {
                 let both = if *is_vote_first { [vote, term] } else { [term, vote] };
                 let mut fields = both.into_iter().chain(commit).collect();
+                self.add_last_index(&mut fields, history);
                 self.add_to_state(&mut fields, history);
                 vec![self.of_struct(name, fields)]
             }
@@ -68,7 +69,8 @@ impl Design {
             vote.is_blank = history.vote.is_none();
         }
         if let Some(marks) = self.marks {
-            return records.into_iter().chain(self.mark_records(marks, history)).collect();
+            records.extend(self.mark_records(marks, history));
+            return self.in_style(records, history);
         }
         match (history.purged, &self.records) {
             (None, _) => {}
