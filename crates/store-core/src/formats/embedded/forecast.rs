@@ -12,12 +12,11 @@ use crate::formats::embedded::{
     GroupLayout, Instructions, MarkExample, Marks, NamedKey, Obstacle, Record, Rollback,
     RustLibrary, fold_records, record_departure,
 };
-use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::derived::COMPARED_GROUPS_MAX;
+use crate::formats::redb::other_tables::derived::{COMPARED_GROUPS_MAX, OtherData};
 use crate::formats::redb::other_tables::leftovers::Leftovers;
 use crate::formats::redb::other_tables::{
-    LogView, MarkKey, Row, StateFile, after_split, is_log_key, rows_of_small_tables,
+    LogView, MarkKey, Row, StateFile, after_split, is_log_key,
 };
 use crate::formats::redb::words::{Words, parts_of_key};
 use raftlog_model::{GroupId, LogState, StableValue};
@@ -61,25 +60,29 @@ impl Forecast {
             record_departure(state, source, group)?;
         }
         let Some(first) = groups.values().next() else { return Ok(Forecast::default()) };
+        let chosen = Vec::from_iter(groups.keys().cloned());
         let mut file = None;
-        let mut other_rows = Vec::new();
+        let mut other = OtherData::default();
         if let [only] = source.files() {
-            let opened = StateFile::peek(fs, &only.path)?;
-            other_rows = rows_beside_log(&opened, source, first)?;
+            let opened = StateFile::peek(fs, &only.path)?.before_split(source);
+            other = OtherData::read(&opened, first, &chosen)?;
             file = declarations.is_split.then(|| Arc::new(opened));
         }
         let mut forecast = Forecast {
             declarations,
-            stranded_members: stranded_members(first, &other_rows),
+            stranded_members: stranded_members(first, &other.rows),
             purge_mark: shared_purge_mark(&groups),
             ..Forecast::default()
         };
         for (position, (group, state)) in groups.iter().enumerate() {
-            let rows = if position < COMPARED_GROUPS_MAX { &other_rows[..] } else { &[] };
-            forecast.leftovers.extend(Leftovers::of(state, rows).map(|it| (group.clone(), it)));
+            if position == COMPARED_GROUPS_MAX {
+                other = OtherData::default();
+            }
+            if let Some(leftovers) = Leftovers::of(state, &other) {
+                forecast.leftovers.insert(group.clone(), leftovers);
+            }
         }
 
-        let chosen = Vec::from_iter(groups.keys().cloned());
         let converted = forecast.converted(source, groups)?;
         // The source has the rows that a split moves, so it stands for the file of the state machine.
         let instructions = Instructions { file, ..Instructions::default() };
@@ -121,20 +124,6 @@ impl Forecast {
         }
         state.note = note.write();
     }
-}
-
-/// The rows of the small tables of `file` that are not part of the log with this `state`.
-fn rows_beside_log(
-    file: &StateFile,
-    source: &dyn Store,
-    state: &LogState,
-) -> Result<Vec<Row>, StoreError> {
-    let description = RecordedLayout::of(state);
-    let others = BTreeMap::from_iter(source.other_contents());
-    let tables = file.tables.iter().filter(|table| others.contains_key(&table.name));
-    rows_of_small_tables(&file.pages, tables, &|table, key| {
-        description.as_ref().is_some_and(|layout| layout.has_row(table, false)(key))
-    })
 }
 
 /// The layout and the state that the adapter for raft-rs would see, if this is a log of that library.

@@ -219,8 +219,9 @@ impl<'s> Rollback<'s> {
         let (groups, data) = match self.other_data.get() {
             Some(known) => known,
             None => {
-                let groups = self.store.groups()?.into_iter().take(COMPARED_GROUPS_MAX).collect();
-                let data = file.other_data(written)?;
+                let all = self.store.groups()?;
+                let data = OtherData::read(file, written, &all)?;
+                let groups = all.into_iter().take(COMPARED_GROUPS_MAX).collect();
                 self.other_data.get_or_init(|| (groups, data))
             }
         };

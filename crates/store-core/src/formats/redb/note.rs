@@ -262,7 +262,8 @@ impl RedbNote {
         let has_mark = self.left_snapshot.is_some()
             || !self.split_snapshots.is_empty()
             || self.seen.iter().any(|place| marks.contains(&place.role.as_str()));
-        !has_mark && self.left_with.is_some_and(|(first, _)| first > 1)
+        // Release 0.9.0 has not asked about unknown rows, one of which may be the mark.
+        self.is_seen_certain && !has_mark && self.left_with.is_some_and(|(first, _)| first > 1)
     }
 
     /// Whether the old file or the user has shown that the application stores no purge mark.

@@ -50,7 +50,7 @@ pub use state_file::StateFile;
 pub use view::{LogView, log_only};
 pub(in crate::formats::redb) use {applied::fault_if_behind, intact::IntactTables};
 pub(crate) use {
-    applied::{AppliedKeys, Row, rows_of_small_tables},
+    applied::{AppliedKeys, Row},
     file::RedbFile,
     keys::{is_key_of_raftlog, is_vote_key, origin_of, record_ends},
     log_marks::{is_of_removed_log, names_purge_mark},

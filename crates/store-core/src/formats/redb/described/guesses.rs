@@ -14,7 +14,8 @@ use crate::formats::redb::described::reading::{Given, Subject};
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::described::records::Records;
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::derived::is_independent_of_log;
+use crate::formats::redb::other_tables::derived::{SoleKey, is_independent_of_log};
+use crate::formats::redb::words::topic;
 use raftlog_model::{LogState, StableMap};
 
 /// The place of the fields of `[log]`. That of a record is `TABLE/KEY`.
@@ -212,18 +213,44 @@ impl RecordedLayout {
         }
     }
 
+    pub(in crate::formats::redb) fn has_record_of_log_in(&self, table: &str) -> bool {
+        self.layout.records.iter().any(|record| record.is_of_log() && record.table == table)
+    }
+
+    /// Whether the row `key` of `table` is among the records of the log. In the table of the entries, a prefix
+    /// such as `meta/` sets those apart from the state machine.
+    pub(in crate::formats::redb) fn is_beside_vote(&self, table: &str, key: &[u8]) -> bool {
+        fn prefix(key: &[u8]) -> Option<&[u8]> {
+            key.get(..key.iter().position(|byte| b"/:".contains(byte))?)
+        }
+        let is_beside = |record: &Record| {
+            table != self.layout.log.table || prefix(record.key.as_bytes()) == prefix(key)
+        };
+        let mut records = self.layout.records.iter().filter(|record| record.table == table);
+        records.any(|record| record.is_of_log() && is_beside(record))
+    }
+
+    /// The key of the term, if the name of its table, and not that key, says what the record is.
+    pub(in crate::formats::redb) fn sole_key_of_vote(&self) -> Option<SoleKey> {
+        let (record, _) = self.layout.fields(Role::CurrentTerm).next()?;
+        let key = self.key_pattern(&record.table, &record.key)?;
+        if topic(&record.key).is_some() {
+            return None;
+        }
+        Some(if key.has_group() {
+            SoleKey::Group
+        } else {
+            SoleKey::Fixed(record.key.clone().into())
+        })
+    }
+
     /// Whether `record` is a row beside the vote of which nobody has said what it is.
     pub(in crate::formats::redb) fn is_unknown(&self, record: &Record) -> bool {
         let is_declared =
             (self.is_confirmed || self.is_corrected) && !self.guessed.has_role_of(record);
-        let is_beside_vote = self
-            .layout
-            .records
-            .iter()
-            .any(|other| other.is_of_log() && other.table == record.table);
         record.fields.is_empty()
             && !is_declared
-            && is_beside_vote
+            && self.has_record_of_log_in(&record.table)
             && !self.is_of_raft_rs(record)
             && !is_independent_of_log(record.key.as_bytes())
     }

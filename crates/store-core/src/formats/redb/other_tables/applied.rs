@@ -18,6 +18,7 @@ const META_ROWS_MAX: u64 = 4096;
 const VALUE_BYTES_MAX: usize = 4096;
 
 /// A row of a small table.
+#[derive(Clone)]
 pub struct Row {
     pub table: String,
     /// The key. A number is written in digits.
@@ -63,8 +64,13 @@ pub(super) fn has_lost_claim(
     Ok(claims.next().is_none())
 }
 
+/// Whether a `table` with so many `rows` holds records, and not the data of a state machine.
+pub(super) fn is_small(table: &Table, rows: u64) -> bool {
+    rows <= rows_max(table) && !table.definition.is_multimap
+}
+
 /// The readable rows of the small tables, apart from those whose key `is_of_log` accepts.
-pub(crate) fn rows_of_small_tables<'t>(
+pub(super) fn rows_of_small_tables<'t>(
     pages: &Pages,
     tables: impl IntoIterator<Item = &'t Table>,
     is_of_log: &dyn Fn(&Table, &[u8]) -> bool,
@@ -72,34 +78,53 @@ pub(crate) fn rows_of_small_tables<'t>(
     let mut found = Vec::new();
     for table in tables {
         let count = table.definition.rows;
-        let rows_max = rows_max(table);
-        if count > rows_max || table.definition.is_multimap {
-            continue;
+        if is_small(table, count) {
+            found.extend(first_rows(pages, table, count, &|key| is_of_log(table, key))?);
         }
-        let TableTypes { key: key_type, value: value_type } = TableTypes::of(table);
-        let (key_type, value_type) = (key_type.parsed(), value_type.parsed());
-        let row = |key, value| Row { table: table.name.clone(), key, value, is_alone: count == 1 };
-        found.extend((count == 0).then(|| row(Vec::new(), None)));
-        let (mut walk, mut rows) = (table.walk(pages, "a page of another table"), 0);
-        while let Some(visited) = walk.step().filter(|_| rows <= rows_max) {
-            let Visit::Leaf(leaf) = visited? else { continue };
-            rows += leaf.row_count() as u64;
-            for at in (0..leaf.row_count()).filter(|at| !is_of_log(table, leaf.key(*at))) {
-                let (key, stored) = (leaf.key(at), leaf.value(at));
-                let value = value_type.content(&stored).and_then(|range| stored.get(range));
-                let Some(value) = value.filter(|it| it.len() <= VALUE_BYTES_MAX) else { continue };
-                let little_endian = |number: u128, byte: &u8| number << 8 | u128::from(*byte);
-                let key = match key_type {
-                    Type::Unsigned(_) => {
-                        key.iter().rfold(0, little_endian).to_string().into_bytes()
-                    }
-                    _ => key.to_vec(),
-                };
-                found.push(row(key, Some(value.to_vec())));
+    }
+    Ok(found)
+}
+
+/// The readable ones of the `count` rows in `table` whose key `is_of_log` does not accept. A large table yields
+/// only its first rows.
+pub(super) fn first_rows(
+    pages: &Pages,
+    table: &Table,
+    count: u64,
+    is_of_log: &dyn Fn(&[u8]) -> bool,
+) -> Result<Vec<Row>, StoreError> {
+    let types = TableTypes::of(table);
+    let key_type = types.key.parsed();
+    let value_type = types.value.parsed();
+    let row = |key, value| Row { table: table.name.clone(), key, value, is_alone: count == 1 };
+    if count == 0 {
+        return Ok(vec![row(Vec::new(), None)]);
+    }
+    let mut found = Vec::new();
+    let mut rows_left = count.min(rows_max(table));
+    let mut walk = table.walk(pages, "a page of another table");
+    while rows_left > 0
+        && let Some(visited) = walk.step()
+    {
+        let Visit::Leaf(leaf) = visited? else { continue };
+        for at in (0..leaf.row_count()).filter(|at| !is_of_log(leaf.key(*at))) {
+            rows_left = rows_left.saturating_sub(1);
+            let stored = leaf.value(at);
+            let value = value_type.content(&stored).and_then(|range| stored.get(range));
+            if let Some(value) = value
+                && value.len() <= VALUE_BYTES_MAX
+            {
+                found.push(row(readable_key(&key_type, leaf.key(at)), Some(value.to_vec())));
             }
         }
     }
     Ok(found)
+}
+
+fn readable_key(key_type: &Type, key: &[u8]) -> Vec<u8> {
+    let Type::Unsigned(_) = key_type else { return key.to_vec() };
+    let number = key.iter().rfold(0, |number: u128, byte| number << 8 | u128::from(*byte));
+    number.to_string().into_bytes()
 }
 
 /// The warning for entries that were purged from the log with this `state`, although the state machine

@@ -6,7 +6,7 @@ use crate::formats::redb::described::{Part, RecordedLayout, holds_number, with_n
 use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::derived::{
-    OtherData, UNKNOWN_ROWS_MAX, is_independent_of_log,
+    OtherData, UNKNOWN_ROWS_MAX, UnknownRecord, is_independent_of_log,
 };
 use crate::formats::redb::other_tables::keys::{origin_of, other_keys, record_name};
 use crate::formats::redb::other_tables::stale::{Change, Fix, question, question_about_unknown};
@@ -67,6 +67,15 @@ impl Rows<'_> {
 
     fn is_unrelated(&self, name: &[u8]) -> bool {
         self.note.unrelated.iter().any(|declared| declared.as_bytes() == name)
+    }
+
+    /// The user may declare a row with the `name` `TABLE/KEY` by that name, by its table or by its key.
+    fn is_row_unrelated(&self, name: &[u8]) -> bool {
+        self.note.unrelated.iter().map(String::as_bytes).any(|declared| {
+            let is_table = name.strip_prefix(declared).is_some_and(|rest| rest.starts_with(b"/"));
+            let is_key = name.strip_suffix(declared).is_some_and(|rest| rest.ends_with(b"/"));
+            name == declared || is_table || is_key
+        })
     }
 
     fn ask(&mut self, name: &[u8], fix: Fix) {
@@ -188,22 +197,19 @@ impl Rows<'_> {
     }
 
     fn examine_other_data(&mut self, data: &OtherData) {
-        let mut unknown = Vec::new();
+        let mut asked = Vec::new();
         for row in &data.rows {
             let name = row.name();
-            if [&name, &row.key, row.table.as_bytes()].into_iter().any(|it| self.is_unrelated(it)) {
-                continue;
-            }
-            if self.change.outdates_row(row) {
+            if !self.is_row_unrelated(&name) && self.change.outdates_row(row) {
                 self.ask(&name, Fix::Layout);
-            } else if self.change.is_unlisted(row)
-                && row.value.as_ref().is_some_and(|value| self.change.has_left_behind(value))
-            {
-                unknown.push(name);
+                asked.extend([name, row.table.clone().into_bytes()]);
             }
         }
-        if unknown.len() <= UNKNOWN_ROWS_MAX {
-            self.unknown.extend(unknown);
+        for UnknownRecord { name, value } in &data.unknown {
+            let is_new = !asked.contains(name) && !self.unknown.contains(name);
+            if is_new && !self.is_row_unrelated(name) && self.change.has_left_behind(value) {
+                self.unknown.push(name.clone());
+            }
         }
         for table in &data.numbered_tables {
             if !self.is_unrelated(table.name.as_bytes()) && self.change.outdates_table(table) {

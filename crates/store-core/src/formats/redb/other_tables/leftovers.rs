@@ -6,8 +6,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::formats::redb::described::{RecordedLayout, holds_number};
-use crate::formats::redb::other_tables::applied::Row;
-use crate::formats::redb::other_tables::derived::UNKNOWN_ROWS_MAX;
+use crate::formats::redb::other_tables::derived::OtherData;
 use crate::formats::redb::other_tables::keys::other_keys;
 use crate::formats::redb::other_tables::stale::Change;
 use raftlog_model::LogState;
@@ -30,8 +29,8 @@ pub struct Leftovers {
 }
 
 impl Leftovers {
-    /// For a group with this `state`, and the `rows` of other tables. `None` if they are too many for a note.
-    pub(crate) fn of(state: &LogState, rows: &[Row]) -> Option<Leftovers> {
+    /// For a group with this `state`, and the `other` data of its file. `None` if they are too many for a note.
+    pub(crate) fn of(state: &LogState, other: &OtherData) -> Option<Leftovers> {
         let values = state.stable.values().map(|value| crc32(&value.bytes)).collect();
         let mut leftovers = Leftovers { values, indexes: BTreeSet::new() };
         let future = Change::future(state);
@@ -40,13 +39,12 @@ impl Leftovers {
                 leftovers.add(&key, &value.bytes, &future);
             }
         }
-        for row in rows.iter().filter(|row| future.outdates_row(row)) {
+        for row in other.rows.iter().filter(|row| future.outdates_row(row)) {
             if let Some(value) = &row.value {
                 leftovers.add(&row.name(), value, &future);
             }
         }
-        let unlisted = rows.iter().filter(|row| future.is_unlisted(row)).take(UNKNOWN_ROWS_MAX);
-        leftovers.values.extend(unlisted.filter_map(|row| row.value.as_deref()).map(crc32));
+        leftovers.values.extend(other.unknown.iter().map(|record| crc32(&record.value)));
         (leftovers.values.len() + leftovers.indexes.len() <= CHECKSUMS_MAX).then_some(leftovers)
     }
 

@@ -9,9 +9,7 @@ use crate::formats::redb::described::Part;
 use crate::formats::redb::note::{RedbNote, ends_of};
 use crate::formats::redb::other_tables::Whereabouts;
 use crate::formats::redb::other_tables::applied::Row;
-use crate::formats::redb::other_tables::derived::{
-    NumberedTable, is_independent_of_log, is_node_id,
-};
+use crate::formats::redb::other_tables::derived::{NumberedTable, is_node_id};
 use crate::formats::redb::other_tables::leftovers::Leftovers;
 use crate::formats::redb::words::{self, Topic, Words, may_name_mark, may_name_position};
 use crate::io::shell::quoted;
@@ -186,11 +184,6 @@ impl Change {
     /// Whether the log has changed since the application wrote the rows of its redb file.
     pub(super) fn has_passed_old_rows(&self) -> bool {
         self.has_old_rows && self.has_other_entries()
-    }
-
-    /// Whether `row` is beside the vote, and neither the layout nor its name says what it is.
-    pub(super) fn is_unlisted(&self, row: &Row) -> bool {
-        self.record_tables.contains(&row.table) && !is_independent_of_log(&row.key)
     }
 
     pub(super) fn outdates_table(&self, table: &NumberedTable) -> bool {

@@ -6,18 +6,17 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::api::{NO_SUCH_PATH, RedbSchema, StoreError, io_error};
+use crate::api::{NO_SUCH_PATH, RedbSchema, Store, StoreError, io_error};
 use crate::codec::ValueCodec;
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::{Found, RecordedLayout};
 use crate::formats::redb::layout::RecordTables;
 use crate::formats::redb::lock::lock_file;
-use crate::formats::redb::other_tables::derived::OtherData;
-use crate::formats::redb::other_tables::{Progress, RedbFile, origin_of};
+use crate::formats::redb::other_tables::{Progress, RedbFile};
 use crate::formats::redb::search::search;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
-use raftlog_model::{GroupId, IndexRange, LogState, StableMap};
+use raftlog_model::{GroupId, IndexRange, StableMap};
 use raftlog_vfs::{Clock, FileKind, Fs, Held};
 
 /// A redb file that is locked and checked, and never written.
@@ -25,6 +24,8 @@ pub struct StateFile {
     file: RedbFile,
     /// The last layout that has read the file, and its records. Each group asks for them.
     by_layout: Mutex<Option<(RecordedLayout, Arc<LayoutRecords>)>>,
+    /// How many rows a split will leave in each table, if the file stands for the result of that split.
+    rows_after_split: Option<BTreeMap<String, u64>>,
     _lock: Option<Box<dyn Held>>,
 }
 
@@ -70,7 +71,7 @@ impl StateFile {
         let lock = lock_file(fs, clock, path, lock_timeout)?;
         let file = RedbFile::open(fs, path)?;
         file.check(progress)?;
-        Ok(StateFile { file, by_layout: Mutex::default(), _lock: lock })
+        Ok(StateFile { file, by_layout: Mutex::default(), rows_after_split: None, _lock: lock })
     }
 
     /// Opens the file for a forecast. It takes no lock, because the application may be running, and checks
@@ -79,7 +80,21 @@ impl StateFile {
     /// # Errors
     /// If it is not a redb file, or cannot be read.
     pub fn peek(fs: &dyn Fs, path: &Path) -> Result<StateFile, StoreError> {
-        Ok(StateFile { file: RedbFile::open(fs, path)?, by_layout: Mutex::default(), _lock: None })
+        let file = RedbFile::open(fs, path)?;
+        Ok(StateFile { file, by_layout: Mutex::default(), rows_after_split: None, _lock: None })
+    }
+
+    /// Lets the file of the log `source` stand for the one that a split will write.
+    pub(crate) fn before_split(self, source: &dyn Store) -> StateFile {
+        StateFile { rows_after_split: Some(source.other_contents().into_iter().collect()), ..self }
+    }
+
+    /// The number of rows in `table`, without those that a coming split takes away.
+    pub(super) fn rows_outside_log(&self, table: &Table) -> u64 {
+        match &self.rows_after_split {
+            Some(counts) => counts.get(&table.name).copied().unwrap_or_default(),
+            None => table.definition.rows,
+        }
     }
 
     /// The rows of `group` that this file has in the record tables of a log, by their stable keys.
@@ -116,23 +131,6 @@ impl StateFile {
         let records = Arc::new(LayoutRecords { description: wider, groups });
         *known = Some((description.clone(), Arc::clone(&records)));
         Ok(records)
-    }
-
-    /// What the file has outside the tables and records of the log with this `state` in redb.
-    pub(crate) fn other_data(&self, state: &LogState) -> Result<OtherData, StoreError> {
-        let mut tables = Vec::from_iter(&self.tables);
-        if let Some(description) = RecordedLayout::of(state) {
-            tables.retain(|table| table.definition.rows > 0 || !description.has_table(table));
-            let is_of_log = |table: &Table, key: &[u8]| description.has_row(table, false)(key);
-            return OtherData::read(self, &tables, &is_of_log);
-        }
-        let Some((_, layout)) = origin_of(state) else { return Ok(OtherData::default()) };
-        tables.retain(|table| {
-            let mut names =
-                layout.confs.iter().map(|records| &records.names).chain([&layout.logs.names]);
-            names.all(|names| names.group(&table.name).is_none())
-        });
-        OtherData::read(self, &tables, &|_, _| false)
     }
 
     pub(crate) fn path(&self) -> PathBuf {

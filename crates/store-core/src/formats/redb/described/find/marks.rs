@@ -406,9 +406,14 @@ impl Log<'_> {
     fn shows_form_of_zero(&self, row: &Small<'_>) -> bool {
         if row.is_long_zero() {
             let family = self.order_of_term.or(self.context.family);
-            // Beside terms of four bytes, it may be an index and a term.
-            let has_narrow_terms = self.entry.term.as_ref().and_then(width) == Some(4);
-            return matches!(family, Some(Family::Little | Family::Big)) && !has_narrow_terms;
+            let name = Words::of(row.name.as_bytes());
+            // Unless terms have eight bytes, a purge mark of that size may be an index and a term.
+            let is_one_number = match self.entry.term.as_ref().and_then(width) {
+                Some(8) => true,
+                Some(4) => false,
+                _ => row.topic != Some(Topic::Purge) || name.says_index() || name.says_term(),
+            };
+            return matches!(family, Some(Family::Little | Family::Big)) && is_one_number;
         }
         self.context.family.is_some() || !row.is_encoded_by_program()
     }
