@@ -40,7 +40,9 @@ use omissions::{note_files_outside, note_scope, offer_exclusion, step_to_pack_al
 
 pub(super) use failure::failure_of;
 
-#[derive(Debug, Args)]
+const COMPRESSION_LEVEL: u8 = 6;
+
+#[derive(Debug, Default, Args)]
 #[command(override_usage = "raftlog backup [OPTIONS] <PATH> <DEST>")]
 pub struct Backup {
     /// Store or data directory
@@ -58,7 +60,7 @@ pub struct Backup {
     #[arg(short, long, hide = true, value_name = "DEST")]
     out: Option<PathBuf>,
     /// Compression, from 0 (fast) to 9 (small)
-    #[arg(long, value_name = "0..9", default_value_t = 6)]
+    #[arg(long, value_name = "0..9", default_value_t = COMPRESSION_LEVEL)]
     #[arg(value_parser = compression_level)]
     pub compression: u8,
     #[arg(long, shared = shared_flags::ALONE, hide_short_help = true)]
@@ -109,6 +111,16 @@ fn compression_level(text: &str) -> std::result::Result<u8, String> {
 }
 
 impl Backup {
+    /// The command without flags.
+    pub(super) fn of(path: &Path, dest: &Path) -> Backup {
+        Backup {
+            path: Some(path.to_owned()),
+            dest: Some(dest.to_owned()),
+            compression: COMPRESSION_LEVEL,
+            ..Backup::default()
+        }
+    }
+
     /// The source and the target. `--data-dir` is accepted because servers use that name for the source,
     /// and `--out` because `repair` uses it for the target.
     pub fn paths(&self, session: &Session) -> Result<(&PathBuf, &PathBuf)> {
@@ -131,10 +143,7 @@ impl Backup {
         let source = sources.first().map_or(Path::new("PATH"), |path| path.as_path());
         let free = unused_name(session.fs.as_ref(), Path::new("backup"), ".tar.gz");
         let meant = [source, archives.first().map_or(free.as_path(), |path| path.as_path())];
-        let mut context = session.context(source);
-        for flag in ["--data-dir", "--out", "-o"] {
-            context.arguments = context.arguments_without(Some(flag));
-        }
+        let context = session.context(source).without(&["data-dir", "out"]);
         match (&self.path, &self.dest) {
             (Some(path), Some(dest)) => context.replacing(&[(path, &meant), (dest, &[])]),
             (Some(path), None) => context.replacing(&[(path, &meant)]),
@@ -340,8 +349,11 @@ fn make_copy(
         words::count(copied.result.files, "file", "files"),
         words::size(copied.result.bytes)
     );
-    let command =
-        format!("{} --from-copy {}", session.context(path).without("--copy-to"), quoted_path(copy));
+    let command = format!(
+        "{} --from-copy {}",
+        session.context(path).without(&["copy-to"]).command_line(),
+        quoted_path(copy)
+    );
     answer.next.steps([Step::both(
         "check the copy and write the archive, which needs no stopped server, and then remove the copy",
         command,

@@ -41,12 +41,13 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand, ValueEnum};
 
-use crate::commands::arguments::line::Line;
 use crate::commands::arguments::{guess, json_error, no_effect, parser, spelling};
 use crate::ui::destination::refuse_standard_output;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{MessageArgs, OutputArgs, StoreArgs};
+use crate::ui::grammar::Grammar;
 use crate::ui::interruption::Interruption;
+use crate::ui::line::Line;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Color, Exit, Paint};
 use crate::ui::session::Session;
@@ -191,18 +192,19 @@ struct Spelled {
     /// `None` if the arguments name no command.
     line: Option<Line>,
     to_parse: Vec<OsString>,
-    /// The arguments that suggested commands repeat.
-    for_hints: Vec<OsString>,
+    /// The line that suggested commands repeat.
+    for_hints: Line,
     /// Explains a path in the wrong position. It is shown only if clap rejects an unknown argument.
     misplaced_path: Option<Box<Failure>>,
 }
 
 impl Spelled {
     fn of(program: &clap::Command, typed: &[OsString]) -> Spelled {
+        let line = Line::of(program, typed);
         let mut spelled = Spelled {
-            line: Line::of(program, typed),
+            for_hints: line.clone().unwrap_or_else(|| Line::new(Grammar::NONE)),
+            line,
             to_parse: typed.to_vec(),
-            for_hints: typed.to_vec(),
             misplaced_path: None,
         };
         let Some(line) = &spelled.line else { return spelled };
@@ -210,7 +212,7 @@ impl Spelled {
             Ok(Some(respelled)) => {
                 spelled.to_parse = respelled.line.words();
                 if respelled.is_for_hints {
-                    spelled.for_hints.clone_from(&spelled.to_parse);
+                    spelled.for_hints = respelled.line.clone().with_flags_last();
                 }
                 spelled.line = Some(respelled.line);
             }
@@ -410,7 +412,7 @@ mod tests {
 
     #[test]
     fn the_grammar_of_each_command_agrees_with_its_flags() {
-        use crate::ui::grammar::{Grammar, Live, Nodes, Target};
+        use crate::ui::grammar::{Live, Nodes, Target};
         for sub in command().get_subcommands() {
             let name = sub.get_name();
             let grammar = Grammar::of(name).expect("a row");

@@ -313,11 +313,7 @@ fn with_cut(session: &Session, arguments: &Rewind, node: &Path, cut: &str) -> St
 
 /// The same command without `--live`, and with a target beside `out`.
 fn again_when_stopped(session: &Session, out: &Path) -> Step {
-    let mut context = session.context(out);
-    for flag in ["--out", "--pause"] {
-        context.arguments = context.arguments_without(Some(flag));
-    }
-    context.arguments.retain(|word| word != "--live");
+    let context = session.context(out).without(&["out", "live", "pause"]);
     let out = format!("--out {}", new_path(&remedy::beside(out), ".stopped"));
     Step::both("to replace the node, stop the server, and rewind again", context.rerun_with(&out))
 }
@@ -467,8 +463,7 @@ pub(super) fn failure(session: &Session, arguments: &Rewind, error: Error) -> Bo
             Step::both(say, context.on_path("inspect") + " --last 20")
         }
         Error::Refused(Refusal::UnknownMember(ids)) => {
-            let mut context = context.clone();
-            context.arguments = context.arguments_without(Some("--member"));
+            let context = context.without(&["member"]);
             let steps = ids.iter().take(SHOWN_MAX).map(|id| {
                 let again = context.rerun_with(&format!("--member {}", quoted(id.as_ref())));
                 Step::both(format!("if this node is {id}"), again)

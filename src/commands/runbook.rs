@@ -3,6 +3,7 @@
 
 mod changes;
 mod checks;
+mod commands;
 mod parts;
 
 use std::path::Path;
@@ -122,7 +123,7 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
         let failure = Failure::new(Kind::Usage, "an inventory needs host names");
         return Err(failure.hint("--nodes n1,n2,n3"));
     }
-    let command = session.context("".as_ref()).without("--render");
+    let command = session.context("".as_ref()).without(&["render"]).command_line();
     let Runbook { name, nodes, .. } = arguments;
     let text = match arguments.rolling {
         true => runbook::render_rolling(*name, nodes, render, &command),

@@ -222,7 +222,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
             return Ok((process::run(session, &options, count, dir)?, None));
         }
         let (source, load) = imitate_store(session, arguments, &mut options, &mut setting)?;
-        if session.context(Path::new("")).has_flag("--raft-duration")
+        if session.context(Path::new("")).line.has_spelling("--raft-duration")
             && options.engine == Engine::Fastlog
             // Otherwise the server is known, and may not be able to use raft-fastlog.
             && setting.server_note.is_none()
@@ -300,7 +300,7 @@ fn next_step(session: &Session, arguments: &Simulate, setting: &Setting) -> Opti
         let plan = location::command("migrate", path, " --to boltdb --in-place --dry-run");
         Some(Step::both("to plan the move to BoltDB, stop the server and run", plan))
     } else {
-        let is_estimate = arguments.disk.is_some() && !context.has_flag("--disk");
+        let is_estimate = arguments.disk.is_some() && !context.has("disk");
         // A command with `--keep` cannot be repeated, because its directory exists now.
         let is_choosing =
             setting.is_short_run && setting.server_note.is_none() && arguments.keep.is_none();

@@ -224,29 +224,10 @@ pub fn consent_flag(losses: Losses) -> String {
 }
 
 /// The command line without the flags that do not decide its result.
-fn request_of(mut context: Context) -> String {
-    const SWITCHES: [&str; 8] =
-        ["--dry-run", "--live", "--json", "--quiet", "-q", "--verbose", "-v", "--yes"];
-    context.arguments = without_consent(&context).arguments;
-    for flag in ["--output", "--format", "--progress", "--color", "--lock-timeout", "--pause"] {
-        context.arguments = context.arguments_without(Some(flag));
-    }
-    context.arguments.retain(|word| !SWITCHES.iter().any(|switch| word == switch));
-    context.command_line()
-}
-
-/// `--allow-loss` may come without a value.
-fn without_consent(context: &Context) -> Context {
-    let mut context = context.clone();
-    let is_flag = |word: Option<&std::ffi::OsString>| {
-        word.is_none_or(|it| it.as_encoded_bytes().starts_with(b"-"))
-    };
-    let words = context.arguments.iter().enumerate();
-    let valued = words
-        .filter(|(at, word)| *word != "--allow-loss" || !is_flag(context.arguments.get(at + 1)));
-    context.arguments = valued.map(|(_, word)| word.clone()).collect();
-    context.arguments = context.arguments_without(Some("--allow-loss"));
-    context
+fn request_of(context: Context) -> String {
+    const OF_OUTPUT: [&str; 6] = ["json", "output", "quiet", "verbose", "progress", "color"];
+    const OF_RUN: [&str; 6] = ["dry-run", "live", "pause", "yes", "lock-timeout", "allow-loss"];
+    context.without(&OF_OUTPUT).without(&OF_RUN).command_line()
 }
 
 impl InPlace<'_> {
@@ -484,7 +465,7 @@ pub fn loss_failure(losses: Losses, context: &Context) -> Box<Failure> {
 }
 
 pub fn step_to_accept(losses: Losses, context: &Context) -> Step {
-    let again = without_consent(context).rerun_with(consent_flag(losses).trim_start());
+    let again = context.without(&["allow-loss"]).rerun_with(consent_flag(losses).trim_start());
     Step::both("to accept that loss", again)
 }
 
@@ -497,9 +478,8 @@ pub fn refusal(error: gate::Error, context: &Context) -> Box<Failure> {
         gate::Error::Consent(judged) => for_consent(&judged, context),
         gate::Error::Unreadable { server, format } => {
             let instead = server.format_instead_of(format).map(|other| {
-                let command = if context.has_flag("--to") {
-                    let arguments = context.arguments_without(Some("--to"));
-                    Context { arguments, ..context.clone() }.rerun_with(&format!("--to {other}"))
+                let command = if context.has("to") {
+                    context.without(&["to"]).rerun_with(&format!("--to {other}"))
                 } else {
                     format!("{} --to {other} --in-place", context.on_path("migrate"))
                 };
@@ -609,14 +589,14 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
                 .hint("stop the server, and prevent its service manager from restarting it")
                 .hints([Step::both(
                     "to wait for the lock",
-                    context.rerun_with("--lock-timeout 30s"),
+                    context.without(&["lock-timeout"]).rerun_with("--lock-timeout 30s"),
                 )])
         }
         Error::Store(StoreError::Io(error)) => {
             let mut failure = errors::for_io(&error, context);
             failure.message.push_str("; nothing was changed");
             if failure.kind == Kind::NoSpace {
-                let space = if context.has_flag("--keep-in") {
+                let space = if context.has("keep-in") {
                     "free about 64 KiB on the node's disk for the journal, and check the space in DIR"
                 } else {
                     "the node's disk needs enough space for both the new files and the old files"
@@ -625,7 +605,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
                 let elsewhere = "if the log is a single file, the old log can be moved to another \
                                  disk first. DIR must survive a reboot";
                 failure.hints.extend(
-                    (context.is_command("apply") && !context.has_flag("--keep-in"))
+                    (context.is_command("apply") && !context.has("keep-in"))
                         .then(|| Step::both(elsewhere, context.rerun_with("--keep-in DIR"))),
                 );
             }

@@ -91,6 +91,11 @@ fn parser() -> impl TypedValueParser<Value = Consent> {
 }
 
 impl LossArgs {
+    /// The flag that allows only this `loss`.
+    pub fn of_conversion(loss: LossName) -> LossArgs {
+        LossArgs { allow_loss: vec![Consent::Conversion(loss)] }
+    }
+
     /// What a change to a node may lose.
     pub fn allowed(&self) -> Losses {
         self.allow_loss.iter().map(|it| it.of_node()).fold(Losses::NONE, Losses::and)

@@ -85,7 +85,7 @@ pub fn refuse_standard_output(context: Context) -> Result<()> {
 
 /// Refuses a `dest` that `backup` cannot write. `context` is that of the argument that led to `dest`.
 pub fn refuse_false_promise(context: &Context, source: &Path, dest: &Path) -> Result<()> {
-    let (fs, is_dry_run) = (context.fs.as_ref(), context.has("--dry-run"));
+    let (fs, is_dry_run) = (context.fs.as_ref(), context.has("dry-run"));
     let refused = |why: &str| Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)));
     let again = |archive: &Path| context.replacing(&[(&context.path, &[archive])]);
     if ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].iter().any(|it| dest.as_os_str() == *it) {

@@ -134,23 +134,23 @@ fn hints_to_stop_server(path: &Path) -> Vec<Step> {
 /// The commands that work beside the server, if there are any.
 pub fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
     // A busy log may not be recognised.
-    if found.is_some_and(|found| !found.format.can_be_caught()) || context.has("--live") {
+    if found.is_some_and(|found| !found.format.can_be_caught()) || context.has("live") {
         return Vec::new();
     }
-    let accepts_live = match context.live() {
+    let accepts_live = match context.line.grammar.live {
         // `rewind --in-place` changes the node, and `backup --copy-to` is for a stopped one.
-        Some(Live::Always) => !context.has("--in-place") && !context.has_flag("--copy-to"),
-        Some(Live::InDryRun) => context.has("--dry-run"),
-        Some(Live::Never(_)) | None => false,
+        Live::Always => !context.has("in-place") && !context.has("copy-to"),
+        Live::InDryRun => context.has("dry-run"),
+        Live::Never(_) => false,
     };
     Vec::from_iter(accepts_live.then(|| Step::run(context.rerun_with("--live"))))
 }
 
 /// The command that comes closest to `--follow`, for a format that cannot be followed.
 fn instead_of_follow(found: Option<&Recognised>, context: &Context) -> Option<Step> {
-    let is_asked = context.has("--follow") || context.has("-f");
+    let is_asked = context.has("follow");
     found.filter(|it| is_asked && it.format.can_be_caught() && !it.format.can_be_followed())?;
-    let live = if context.has("--live") { "" } else { " --live" };
+    let live = if context.has("live") { "" } else { " --live" };
     let command = format!("{} --last 10{live}", context.on_path("inspect"));
     Some(Step::both("to see the newest entries while the server runs", command))
 }
@@ -169,9 +169,8 @@ pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
                 let command = context.rerun_with(&exclude_flag(below));
                 Step::both("if the server does not need this file", command)
             });
-            let pause = format!("{} --pause 500ms", context.without("--pause"));
-            let has_pause =
-                context.arguments.iter().any(|word| word.to_string_lossy().starts_with("--pause"));
+            let pause = context.without(&["pause"]).rerun_with("--pause 500ms");
+            let has_pause = context.has("pause");
             let pause = match (is_server_seen, has_pause) {
                 (false, _) => {
                     Step::say("to use --pause, run raftlog where it can see the server's process")
@@ -182,7 +181,7 @@ pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
             let failure = Failure::new(Kind::Locked, message).hints(exclude).hints([pause]);
             failure.hints([Step::both(
                 "to keep retrying for longer",
-                context.rerun_with("--lock-timeout 2m"),
+                context.without(&["lock-timeout"]).rerun_with("--lock-timeout 2m"),
             )])
         }
         live::Error::Pause { source, .. } => Failure::new(Kind::Io, message)
@@ -254,7 +253,7 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
         }
         StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
             .hints(hints_for_live(found.as_ref(), context))
-            .command(context.rerun_with("--lock-timeout 30s"))
+            .command(context.without(&["lock-timeout"]).rerun_with("--lock-timeout 30s"))
             .hints(hints_to_stop_server(&context.path))
             .hints(hints_while_in_use(&context.path, found.as_ref(), holder)),
         StoreError::NotFound { path, reason, seen } => {
@@ -315,7 +314,7 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
             compare,
         )]);
     }
-    let is_repair = context.arguments.iter().any(|argument| argument == "repair");
+    let is_repair = context.is_command("repair");
     failure.advice.take_if(|advice| is_repair && matches!(advice.remedy, Remedy::Repair(_)));
     if let Some(advice) = &failure.advice {
         if let Remedy::NameDirectory(dir) = &advice.remedy
@@ -336,12 +335,12 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     if let Some(again) = on_node_of_state_file(path, context) {
         return failure.hints([Step::both("specify the node's data directory", again)]);
     }
-    let without_from = context.without("--from");
+    let without_from = context.without(&["from"]).command_line();
     if context.fs.metadata(path).is_err() {
         failure.command(format!("ls -la {}", quoted_path(parent_of(path))))
     } else if let Some(step) = with_archives(&context.fs, path) {
         failure.hints([step])
-    } else if without_from == context.command_line() {
+    } else if !context.has("from") {
         let has_files = context.fs.list(path).is_ok_and(|names| !names.is_empty());
         let may_be_node = has_files && (is_repair || context.is_command("verify"));
         let if_lost = [
@@ -370,7 +369,7 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
 /// The command again for the directory `dir` of the log. A node that the operator has not named is
 /// checked before it is changed, so a command that changes a node is not repeated.
 fn on_directory(dir: &Path, context: &Context) -> Option<String> {
-    if context.has("--in-place") || matches!(context.live(), Some(Live::Never(_)) | None) {
+    if context.has("in-place") || matches!(context.line.grammar.live, Live::Never(_)) {
         return None;
     }
     context.with_paths(&[if dir.as_os_str().is_empty() { Path::new(".") } else { dir }])
@@ -469,7 +468,7 @@ fn ways_to_find_log(path: &Path, context: &Context) -> Vec<Step> {
     let say = "if the application has removed all Raft groups from this node, save the output of \
                `inspect --layout` for another node as raft.layout, and pass that file to --redb-layout";
     let is_file = context.fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
-    if !is_file || context.has_flag("--redb-layout") {
+    if !is_file || context.has("redb-layout") {
         return with_each_table(path, context);
     }
     match SignOfNoGroup::of(context.fs.as_ref(), path) {
@@ -497,11 +496,7 @@ pub fn with_each_table(path: &Path, context: &Context) -> Vec<Step> {
     };
     let is_file = context.fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
     let tables = if is_file { possible_logs(context.fs.as_ref(), path) } else { Vec::new() };
-    let was_tried = |table: &String| {
-        let mut pairs = context.arguments.iter().zip(context.arguments.iter().skip(1));
-        pairs.any(|(flag, name)| flag == "--redb-logs-table" && name == table.as_str())
-            || context.has(&format!("--redb-logs-table={table}"))
-    };
+    let was_tried = |table: &String| context.line.has_value("redb-logs-table", table);
     // The tables before the one that was tried have been offered already.
     let tried = tables.iter().position(was_tried).map_or(0, |at| at + 1);
     tables.into_iter().skip(tried).take(TABLES_MAX).map(step).collect()
@@ -674,12 +669,12 @@ pub fn for_migrate(
         }
         migrate::Error::TimeForm { wanted, outcome, .. } => {
             let flag = format!("--time-form {}", time_form_word(wanted));
-            let hint = match context.arguments.iter().any(|argument| argument == "compact") {
+            let hint = match context.is_command("compact") {
                 false => context.rerun_with(&flag),
                 // `compact` does not have this flag, so suggest `migrate`, which writes an equally
                 // small file.
                 true => {
-                    let target = match context.has("--in-place") {
+                    let target = match context.has("in-place") {
                         true => "--in-place".to_owned(),
                         false => new_path(&context.path, ".new"),
                     };

@@ -1,14 +1,14 @@
 //! The error type of all commands, [`Failure`] (what happened, where, and what to do next), and the
 //! [`Context`] from which suggested commands are built.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use crate::model::remedy::Advice;
 use crate::model::{Finding, Findings, Place};
 use crate::store::{Found, Recognised};
 use crate::ui::grammar::{Grammar, Live};
-use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
+use crate::ui::line::Line;
+use crate::ui::quote::REDB_FLAGS;
 use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
 use crate::ui::step::{self, Step};
 use crate::ui::{finding_parts, location, remedy};
@@ -256,7 +256,7 @@ pub struct Context {
     pub fs: Arc<dyn Fs>,
     /// What was recognised at `path`.
     pub found: Option<Found>,
-    pub arguments: Vec<OsString>,
+    pub line: Line,
     pub path: PathBuf,
     /// The exit code, if a signal was received.
     pub signal_exit: Option<Exit>,
@@ -271,77 +271,40 @@ impl Context {
     /// The command line with the flags `more` added. `--dry-run` is kept, so that a hint never does
     /// more than the operator asked for.
     pub fn rerun_with(&self, more: &str) -> String {
-        // If `more` sets `--lock-timeout`, it replaces any shorter timeout that the command line
-        // already has.
-        let flag_to_replace = Some("--lock-timeout").filter(|flag| more.starts_with(flag));
-        let mut words = self.words_without(flag_to_replace);
-        // After `--`, a flag would be taken for a path.
-        let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
-        words.insert(end, more.to_owned());
-        words.join(" ")
+        self.line.printed_with(more)
+    }
+
+    /// The same failure of a command line without the flags that have these `names`.
+    pub fn without(&self, names: &[&str]) -> Context {
+        Context { line: self.line.without(names), ..self.clone() }
     }
 
     /// The command line with the flags `more` in place of those that name tables and encodings.
     pub fn without_tables(&self, more: &str) -> String {
-        let mut context = self.clone();
-        for flag in REDB_FLAGS.into_iter().filter(|flag| *flag != "--redb-file-pattern") {
-            context.arguments = context.arguments_without(Some(flag));
-        }
-        context.rerun_with(more)
+        let of_tables = REDB_FLAGS.into_iter().filter(|flag| *flag != "redb-file-pattern");
+        self.without(&Vec::from_iter(of_tables)).rerun_with(more)
     }
 
     /// The command line with `others` in place of the path. `None` if that is not in it.
     pub fn with_paths(&self, others: &[&Path]) -> Option<String> {
-        self.place_of(&self.path, &[])?;
-        Some(self.replacing(&[(&self.path, others)]))
+        self.line.has_path(&self.path).then(|| self.replacing(&[(&self.path, others)]))
     }
 
     /// The command line with other paths in the place of some. Every other argument is kept, because a
     /// hint without `--dry-run` or `--exclude` would do what the operator has ruled out.
     pub fn replacing(&self, changes: &[(&Path, &[&Path])]) -> String {
-        let mut words: Vec<String> = self.arguments.iter().map(|word| quoted(word)).collect();
-        let mut changed = Vec::new();
-        for (old, new) in changes.iter().rev() {
-            let Some((at, flag)) = self.place_of(old, &changed) else { continue };
-            let new: Vec<_> = new.iter().map(|it| format!("{flag}{}", quoted_path(it))).collect();
-            words.splice(at..=at, [new.join(" ")]);
-            changed.push(at);
-        }
-        words.retain(|word| !word.is_empty());
-        format!("raftlog {}", words.join(" "))
-    }
-
-    /// The last argument outside `except` that gives `path`, and the `--flag=` before the path, if any.
-    fn place_of(&self, path: &Path, except: &[usize]) -> Option<(usize, &str)> {
-        /// Their values may be spelled like a path of the same command.
-        const NO_PATH: [&str; 5] = ["--exclude", "--group", "--key", "--prefix", "--grep"];
-        let is_value = |at: usize| {
-            let before = at.checked_sub(1).and_then(|before| self.arguments.get(before));
-            before.is_some_and(|before| NO_PATH.iter().any(|flag| before == flag))
-        };
-        let words = self.arguments.iter().enumerate().rev();
-        let mut words = words.filter(|(at, _)| !except.contains(at) && !is_value(*at));
-        let whole = words.clone().find(|(_, word)| Path::new(word) == path);
-        whole.map(|(at, _)| (at, "")).or_else(|| {
-            words.find_map(|(at, word)| {
-                let word = word.to_str()?;
-                let (flag, value) = word.split_once('=')?;
-                let is_path = flag.starts_with("--") && !NO_PATH.contains(&flag);
-                (is_path && Path::new(value) == path).then_some((at, word.strip_suffix(value)?))
-            })
-        })
+        self.line.replacing(changes).printed()
     }
 
     pub fn command_line(&self) -> String {
-        self.words_without(None).join(" ")
+        self.line.printed()
     }
 
     /// The command line that carries out the plan of this dry run.
     pub fn without_dry_run(&self) -> String {
-        let needs_stop = self.is_live_plan();
-        let mut words = self.words_without(needs_stop.then_some("--pause"));
-        words.retain(|word| word != "--dry-run" && !(needs_stop && word == "--live"));
-        words.join(" ")
+        let flags: &[&str] =
+            if self.is_live_plan() { &["dry-run", "live", "pause"] } else { &["dry-run"] };
+        self.line.without(flags).printed()
     }
 
     /// [`Context::without_dry_run`], with its condition.
@@ -352,63 +315,22 @@ impl Context {
 
     /// Whether this is the dry run, beside a running server, of a command that needs a stopped one.
     fn is_live_plan(&self) -> bool {
-        self.has("--live") && self.live() == Some(Live::InDryRun)
+        self.has("live") && self.line.grammar.live == Live::InDryRun
     }
 
-    /// When the command of this command line accepts `--live`.
-    pub fn live(&self) -> Option<Live> {
-        Grammar::in_line(&self.arguments).map(|it| it.live)
+    /// Whether the command line has the flag with this `name`, in any spelling.
+    pub fn has(&self, name: &str) -> bool {
+        self.line.has(name)
     }
 
-    /// The command line without `flag` and its value.
-    pub fn without(&self, flag: &str) -> String {
-        self.words_without(Some(flag)).join(" ")
-    }
-
-    fn words_without(&self, flag: Option<&str>) -> Vec<String> {
-        let arguments = self.arguments_without(flag);
-        ["raftlog".to_owned()]
-            .into_iter()
-            .chain(arguments.iter().map(|word| quoted(word)))
-            .collect()
-    }
-
-    pub fn arguments_without(&self, flag: Option<&str>) -> Vec<OsString> {
-        // The value of a short flag may follow it directly, as in `-oFILE`.
-        let is_short = flag.is_some_and(|flag| matches!(flag.as_bytes(), [b'-', b'a'..=b'z']));
-        let mut words = Vec::new();
-        let mut arguments = self.arguments.iter();
-        while let Some(argument) = arguments.next() {
-            let text = argument.to_string_lossy();
-            match flag.and_then(|flag| text.strip_prefix(flag)) {
-                Some("") => {
-                    let _value_of_flag = arguments.next();
-                }
-                Some(value) if is_short || value.starts_with('=') => {}
-                _ => words.push(argument.clone()),
-            }
-        }
-        words
-    }
-
-    /// Whether `flag` was given under this name, with or without `=`.
-    pub fn has_flag(&self, flag: &str) -> bool {
-        self.arguments_without(Some(flag)) != self.arguments
-    }
-
-    /// Whether the command line runs this command. A path may have the same name.
     pub fn is_command(&self, name: &str) -> bool {
-        Grammar::in_line(&self.arguments).is_some_and(|grammar| grammar.command == name)
-    }
-
-    pub fn has(&self, word: &str) -> bool {
-        self.arguments.iter().any(|argument| argument == word)
+        self.line.grammar.command == name
     }
 
     /// Another command that reads the same path.
     pub fn on_path(&self, command: &str) -> String {
         let has_live = Grammar::of(command).is_some_and(|it| it.live == Live::Always);
-        let live = if has_live && self.has("--live") { " --live" } else { "" };
+        let live = if has_live && self.has("live") { " --live" } else { "" };
         location::command(command, &self.path, "") + live
     }
 
@@ -419,21 +341,8 @@ impl Context {
 
     /// The `--redb-*` flags as the command line has them, each with a leading space.
     pub(super) fn given_redb_flags(&self) -> String {
-        let mut flags = String::new();
-        let mut arguments = self.arguments.iter();
-        while let Some(argument) = arguments.next() {
-            let text = argument.to_string_lossy();
-            let flag = text.split_once('=').map_or(&*text, |(flag, _)| flag);
-            if !REDB_FLAGS.contains(&flag) {
-                continue;
-            }
-            flags.push_str(&format!(" {}", quoted(argument)));
-            if flag == text {
-                let value = arguments.next().map(|value| quoted(value));
-                flags.extend(value.map(|value| format!(" {value}")));
-            }
-        }
-        flags
+        let given = self.line.flags.iter().filter(|flag| REDB_FLAGS.contains(&flag.name.as_str()));
+        given.map(|flag| format!(" {}", flag.printed())).collect()
     }
 }
 
@@ -465,30 +374,5 @@ mod tests {
             let (found, exit) = kind.name_and_exit();
             assert_eq!((found, exit.code()), (word, code));
         }
-    }
-
-    #[test]
-    fn hints_quote_the_command_line_and_keep_dry_run() {
-        let context = |arguments: &[&str], path: &str| Context {
-            arguments: arguments.iter().map(Into::into).collect(),
-            path: path.into(),
-            signal_exit: None,
-            fs: Arc::new(crate::vfs::os::OsFs),
-            found: None,
-        };
-        let dry = context(&["migrate", "a b.redb", "--dry-run", "x"], "a b.redb");
-        assert_eq!(dry.rerun_with("--yes"), "raftlog migrate 'a b.redb' --dry-run x --yes");
-        assert_eq!(dry.without_dry_run(), "raftlog migrate 'a b.redb' x");
-        assert_eq!(dry.on_path("verify"), "raftlog verify 'a b.redb'");
-        let redb = ["verify", "--redb-codec=raw", "x", "--redb-logs-table", "my log", "-q"];
-        let wanted = "raftlog inspect x --redb-codec=raw --redb-logs-table 'my log'";
-        location::record(context(&redb, "x").given_redb_flags(), std::iter::empty());
-        assert_eq!(context(&redb, "x").on_path("inspect"), wanted);
-        let with_timeouts = ["verify", "--lock-timeout", "1s", "x", "--lock-timeout=2s"];
-        let wanted = "raftlog verify x --lock-timeout 30s";
-        assert_eq!(context(&with_timeouts, "x").rerun_with("--lock-timeout 30s"), wanted);
-        let after_dashes = context(&["verify", "--", "-x"], "-x");
-        let wanted = "raftlog verify --lock-timeout 30s -- -x";
-        assert_eq!(after_dashes.rerun_with("--lock-timeout 30s"), wanted);
     }
 }

@@ -103,6 +103,9 @@ const ALL: [Grammar; 28] = [
 ];
 
 impl Grammar {
+    /// Stands for a command line that names no command.
+    pub const NONE: Grammar = row("", Nodes::None, Target::None, READS_NO_LOG, Prints::Data);
+
     pub fn of(command: &str) -> Option<Grammar> {
         ALL.into_iter().find(|it| it.command == command)
     }

@@ -133,7 +133,7 @@ pub fn for_keys(session: &Session, source: &Path, error: Error) -> Box<Failure> 
                 .hints([Step::both("to print the entries of a log", entries)]);
         }
         Error::NoRevisions => {
-            vec![Step::both("for the newest state", context.without("--revision"))]
+            vec![Step::both("for the newest state", context.without(&["revision"]).command_line())]
         }
         Error::Revision(_) => vec![Step::say(
             "choose one of these, or read a data directory or its backup with --before",
@@ -144,11 +144,7 @@ pub fn for_keys(session: &Session, source: &Path, error: Error) -> Box<Failure> 
 
 /// The same command for another `moment`, such as `--before 7`.
 pub fn at_moment(context: &Context, moment: &str) -> String {
-    let mut context = context.clone();
-    for flag in ["--before", "--until", "--revision"] {
-        context.arguments = context.arguments_without(Some(flag));
-    }
-    context.rerun_with(moment)
+    context.without(&["before", "until", "revision"]).rerun_with(moment)
 }
 
 /// The step to the selected keys, if they are deleted but still in the history of the store.
@@ -164,7 +160,7 @@ fn hints_for(refusal: Refusal, context: &Context) -> Vec<Step> {
     let last_entries = || context.on_path("inspect") + " --last 20";
     vec![match refusal {
         Refusal::BeyondLog { .. } => {
-            Step::both("for the newest state", context.without("--before"))
+            Step::both("for the newest state", context.without(&["before"]).command_line())
         }
         Refusal::TimeInGap(index) => Step::both(
             "to read the state at the end of the gap",
@@ -174,7 +170,10 @@ fn hints_for(refusal: Refusal, context: &Context) -> Vec<Step> {
             let zone = Step::say(
                 "a time without a zone is in UTC: add your UTC offset, as in 14:04+01:00",
             );
-            return vec![Step::both("for the newest state", context.without("--until")), zone];
+            return vec![
+                Step::both("for the newest state", context.without(&["until"]).command_line()),
+                zone,
+            ];
         }
         Refusal::TimeBeforeLog { .. } => {
             Step::both("to see the timestamps of the last entries", last_entries())
@@ -192,7 +191,7 @@ fn hints_for(refusal: Refusal, context: &Context) -> Vec<Step> {
         }
         Refusal::MayPrecedeRestore { step, .. } => {
             return vec![
-                Step::both("to read the node alone", context.without("--base")),
+                Step::both("to read the node alone", context.without(&["base"]).command_line()),
                 Step::say(step),
             ];
         }

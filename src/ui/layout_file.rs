@@ -11,7 +11,7 @@ use crate::ui::failure::Context;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::step::Step;
 
-pub const FLAG: &str = "--redb-layout";
+const FLAG: &str = "--redb-layout";
 
 /// The options that the layout file at `path` stands for.
 #[allow(clippy::disallowed_methods, reason = "it is an argument and no store, and may be a pipe")]

@@ -15,6 +15,7 @@ pub(crate) mod interruption;
 pub(crate) mod keys;
 pub(crate) mod later_writes;
 pub(crate) mod layout_file;
+pub mod line;
 pub(crate) mod location;
 pub(crate) mod nodes;
 pub(crate) mod opening;

@@ -33,13 +33,13 @@ pub fn exclude_flag(below: &Path) -> String {
 
 /// The flags that locate the log in a redb file.
 pub const REDB_FLAGS: [&str; 7] = [
-    "--redb-layout",
-    "--redb-schema",
-    "--redb-logs-table",
-    "--redb-conf-table",
-    "--redb-codec",
-    "--redb-group-pattern",
-    "--redb-file-pattern",
+    "redb-layout",
+    "redb-schema",
+    "redb-logs-table",
+    "redb-conf-table",
+    "redb-codec",
+    "redb-group-pattern",
+    "redb-file-pattern",
 ];
 
 /// The flags that select `schema` for a redb file. Each has a leading space, so the result can be
@@ -58,5 +58,5 @@ pub fn redb_flags(schema: &RedbSchema) -> String {
     ];
     let given = REDB_FLAGS.into_iter().zip(values);
     let given = given.filter_map(|(flag, value)| Some((flag, value.as_deref()?)));
-    given.map(|(flag, value)| format!(" {flag} {}", quoted(value.as_ref()))).collect()
+    given.map(|(flag, value)| format!(" --{flag} {}", quoted(value.as_ref()))).collect()
 }

@@ -1,6 +1,5 @@
 //! [`Session`], the context that every command runs in. It also prints results and failures.
 
-use std::ffi::OsString;
 use std::io::{self, IsTerminal, stderr, stdin};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -21,6 +20,7 @@ use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::ui::grammar::{Grammar, Prints};
 use crate::ui::interruption::Interruption;
+use crate::ui::line::Line;
 use crate::ui::options::Superseding;
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy::WordedRemedy;
@@ -64,7 +64,7 @@ pub struct Session {
     pub(super) hidden_logs: Vec<HiddenLog>,
     /// The nodes that the command line names.
     pub named_nodes: Vec<PathBuf>,
-    arguments: Vec<OsString>,
+    line: Line,
     started: Duration,
 }
 
@@ -131,7 +131,7 @@ impl<R> Answer<R> {
 }
 
 impl Session {
-    pub fn new(arguments: Vec<OsString>, color: Color) -> Session {
+    pub fn new(line: Line, color: Color) -> Session {
         Session {
             fs: Arc::new(OsFs),
             failed_reads: FailedReads::default(),
@@ -146,7 +146,7 @@ impl Session {
             with_fastlog_archive: false,
             hidden_logs: Vec::new(),
             named_nodes: Vec::new(),
-            arguments,
+            line,
             started: now(),
         }
     }
@@ -188,7 +188,7 @@ impl Session {
         Context {
             fs: Arc::clone(&self.fs),
             found: None,
-            arguments: self.arguments.clone(),
+            line: self.line.clone(),
             path: path.to_owned(),
             signal_exit: self.interruption.exit(),
         }

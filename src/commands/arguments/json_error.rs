@@ -2,9 +2,9 @@
 
 use std::ffi::OsString;
 
-use crate::commands::arguments::line::Line;
 use crate::model::Findings;
 use crate::ui::failure::Failure;
+use crate::ui::line::Line;
 use crate::ui::opening::source_at;
 use crate::ui::report::output::has_begun;
 use crate::ui::report::{self, Sources, Summary, SummaryLine, document, simulation};

@@ -3,7 +3,6 @@
 
 pub(super) mod guess;
 pub(super) mod json_error;
-pub(super) mod line;
 pub(super) mod no_effect;
 pub(super) mod parser;
 pub(super) mod spelling;

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::commands::arguments::guess::lists;
-use crate::commands::arguments::line::Line;
 use crate::store::open::recognise;
 use crate::store::{Format, Found, OpenOptions};
 use crate::ui::consent::Consent;
+use crate::ui::line::Line;
 use crate::ui::pipe::is_piped;
 use crate::ui::report::output::tell;
 use crate::ui::session::Session;

@@ -8,10 +8,10 @@ use std::path::Path;
 
 use clap::Command;
 
-use crate::commands::arguments::line::{DATA_DIR, Flag, Line, OUT};
 use crate::ui::consent::Consent;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::grammar::{Nodes, Target};
+use crate::ui::line::{DATA_DIR, Flag, Line, OUT};
 
 /// A command line in the spelling that the parser knows.
 pub(crate) struct Respelled {

@@ -41,7 +41,7 @@ pub(super) fn failure_of_stop(
                 )
                 .hints([Step::both(
                     "to wait until it has stopped",
-                    context.rerun_with("--lock-timeout 30s"),
+                    context.without(&["lock-timeout"]).rerun_with("--lock-timeout 30s"),
                 )])
         }
         Stop::Backup(error) => {
@@ -76,9 +76,7 @@ fn step_to_pack_files(session: &Session, arguments: &Resolved<'_>) -> Option<Ste
     if arguments.flags.files_only || !has_only_files(session, &arguments.path) {
         return None;
     }
-    let mut context = session.context(&arguments.path);
-    context.arguments = context.arguments_without(Some("--pause"));
-    context.arguments.retain(|word| word != "--live");
+    let context = session.context(&arguments.path).without(&["live", "pause"]);
     let say = "to back up the files without checking a log, stop their program and run";
     Some(Step::both(say, context.rerun_with("--files-only")))
 }

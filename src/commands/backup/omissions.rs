@@ -43,11 +43,9 @@ pub(super) fn offer_exclusion(
     }
     let mut context = session.context(path);
     // This run has taken the name of the archive.
-    let name = context.arguments.iter_mut().rfind(|word| Path::new(word) == dest);
-    if let Some(name) = name
-        && !is_stream(dest)
-    {
-        *name = unused_name(session.fs.as_ref(), dest, "").into();
+    if !is_stream(dest) {
+        let free = unused_name(session.fs.as_ref(), dest, "");
+        context.line = context.line.replacing(&[(dest, &[&free])]);
     }
     let say = "if the server does not need what was left out, exclude it";
     let step = Step::both(say, context.rerun_with(&flags.join(" ")));

@@ -28,7 +28,7 @@ pub(super) fn check_source(session: &Session, format: Format, source: &Recognise
 }
 
 pub(super) fn required(session: &Session, reason: &str) -> Box<Failure> {
-    let typed = session.context(Path::new("")).arguments;
+    let typed = session.context(Path::new("")).line.words_as_typed();
     Failure::new(Kind::Usage, format!("--to <FORMAT> is required{reason}"))
         .hints(guess::hints_for_missing_format(&typed))
 }

@@ -170,7 +170,10 @@ fn refuse_warnings(
     answer.result = None;
     answer.next = Next::default();
     let message = format!("{}: the log has warnings; nothing was changed", words::path(path));
-    let again = Step::both("to convert it nevertheless", session.context(path).without("--strict"));
+    let again = Step::both(
+        "to convert it nevertheless",
+        session.context(path).without(&["strict"]).command_line(),
+    );
     // That warning is about the conversion, so `verify` does not show it.
     let first = if planned.is_refused_by_adapter {
         step_to_import()

@@ -203,8 +203,11 @@ fn check_default_format(
 /// Rejects flags that do not apply to the target format.
 fn check_flags(session: &Session, arguments: &Migrate, to: Format) -> Result<()> {
     let context = session.context(Path::new(""));
-    let level_flag =
-        if context.has_flag("--raft-duration") { "--raft-duration" } else { "--durability" };
+    let level_flag = if context.line.has_spelling("--raft-duration") {
+        "--raft-duration"
+    } else {
+        "--durability"
+    };
     // For raft-fastlog, the report says where the level belongs.
     let has_level = arguments.durability.is_some() && to != Format::RaftFastlog;
     // A conversion to FastLog records the keys for its rollback.
@@ -222,5 +225,6 @@ fn check_flags(session: &Session, arguments: &Migrate, to: Format) -> Result<()>
     let Some((flag, _, format)) = wrong else { return Ok(()) };
     let message = format!("{flag} is only for targets of format {format}");
     let hint = format!("leave it out, or use --to {format}");
-    Err(Failure::new(Kind::Usage, message).hint(hint).command(context.without(flag)))
+    let again = context.without(&[flag.trim_start_matches('-')]).command_line();
+    Err(Failure::new(Kind::Usage, message).hint(hint).command(again))
 }

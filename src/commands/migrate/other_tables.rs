@@ -81,7 +81,7 @@ pub(super) fn hint_to_keep_own(
         "the source is already a redb file, and its own tables may be newer than those in {}; to keep them",
         words::path(file)
     );
-    Some(Step::both(say, context.without("--other-tables-from")))
+    Some(Step::both(say, context.without(&["other-tables-from"]).command_line()))
 }
 
 /// The file of `--other-tables-from`, if `error` is about it and not about the source.

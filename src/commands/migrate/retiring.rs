@@ -62,8 +62,7 @@ fn failure_of(refusal: Refusal, context: &Context) -> Box<Failure> {
         Refusal::Other(error) => return errors::for_store(error, context),
     };
     let file = unused_name(context.fs.as_ref(), &path.with_file_name("state.redb"), "");
-    let arguments = context.arguments_without(Some("--other-tables-to"));
-    let again = Context { arguments, ..context.clone() };
+    let again = context.without(&["other-tables-to"]);
     let split = again.rerun_with(&format!("--other-tables-to {}", quoted_path(&file)));
     let mut hints = vec![Step::both("to keep that data, in a redb file of its own", split)];
     if may_be_lost {
@@ -85,7 +84,7 @@ fn refuse_warnings(session: &Session, fastlog: &Path, answer: &mut Answer<Migrat
     }
     answer.text = findings::text(&report.findings, session.out);
     let message = format!("{}: the log has warnings; nothing was changed", words::path(fastlog));
-    let again = session.context(fastlog).without("--strict");
+    let again = session.context(fastlog).without(&["strict"]).command_line();
     Err(Failure::new(Kind::Damaged, message).hints([Step::both("to keep it nevertheless", again)]))
 }
 

@@ -9,15 +9,8 @@ use crate::ui::session::Answer;
 use crate::ui::step::Step;
 
 /// The flags that describe a target in another format.
-const TARGET_FLAGS: [&str; 7] = [
-    "--to",
-    "--to-format",
-    "--to-redb-schema",
-    "--redb-format",
-    "--redb-key",
-    "--time-form",
-    "--other-tables-from",
-];
+const TARGET_FLAGS: [&str; 6] =
+    ["to", "to-redb-schema", "redb-format", "redb-key", "time-form", "other-tables-from"];
 
 /// Drops the list of losses, since accepting them changes nothing. If the log begins at index 0, which
 /// only some formats have, the first hint becomes the command for one of them.
@@ -31,7 +24,7 @@ pub(super) fn suggest_fix(failure: &mut Failure, context: &Context, answer: &mut
             && result.migration.plan.to != Format::FastLog.as_str()
     };
     // `compact` has no `--to`.
-    if !answer.result.as_ref().is_some_and(begins_at_zero) || !context.has_flag("--to") {
+    if !answer.result.as_ref().is_some_and(begins_at_zero) || !context.has("to") {
         return failure.hints.push(Step::run(context.on_path("verify")));
     }
     failure.hints.insert(0, Step::run(with_target_format(context, Format::FastLog)));
@@ -39,9 +32,5 @@ pub(super) fn suggest_fix(failure: &mut Failure, context: &Context, answer: &mut
 
 /// The command line for a target in another `format`.
 pub(super) fn with_target_format(context: &Context, format: Format) -> String {
-    let mut context = context.clone();
-    for flag in TARGET_FLAGS {
-        context.arguments = context.arguments_without(Some(flag));
-    }
-    context.rerun_with(&format!("--to {format}"))
+    context.without(&TARGET_FLAGS).rerun_with(&format!("--to {format}"))
 }

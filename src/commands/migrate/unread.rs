@@ -73,7 +73,7 @@ fn hints_for_undecodable(context: &Context, opened: &OpenStore, request: &Reques
     let mut hints = vec![Step::both("FastLog stores the entries unchanged", conversion)];
     if LogLayout::file_in(&request.redb).is_some() {
         let say = "without the layout file, raftlog may recognise the encoding";
-        hints.push(Step::both(say, context.without(layout_file::FLAG)));
+        hints.push(Step::both(say, context.without(&["redb-layout"]).command_line()));
     }
     hints
 }

@@ -1,20 +1,21 @@
 //! The parts of a runbook's steps that back up, convert, switch and roll back one node.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
 use crate::change::{self, Change, Changed, Fingerprint, Installation, Lease, Origin};
-use crate::commands::runbook::parts::{COMMAND, Member, Outcome, SWITCH, Stop, command_line};
+use crate::commands::migrate::Migrate;
+use crate::commands::runbook::commands::Call;
+use crate::commands::runbook::parts::{COMMAND, Member, Outcome, SWITCH, Stop};
 use crate::commands::runbook::undecided;
 use crate::compare;
 use crate::gate::{self, Gate};
 use crate::model::Selection;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
+use crate::runbook::abandoned_state;
 use crate::runbook::strays::{self, Places, Verdict};
-use crate::runbook::{ServerLog, abandoned_state};
 use crate::store::journal::{Recorded, resolved};
 use crate::store::target::remove_tree;
 use crate::store::{Format, Level, unused_name, with_suffix};
@@ -61,11 +62,9 @@ impl Member<'_> {
     }
 
     /// The command that plans the conversion.
-    pub(super) fn dry_run(&self) -> Vec<OsString> {
-        let mut line = self.conversion(&self.log, &self.new_log, self.to);
-        line.extend(command_line!["--in-place", "--dry-run"]);
-        line.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-to", it]));
-        line
+    pub(super) fn dry_run(&self) -> Call<Migrate> {
+        let conversion = self.conversion(&self.log, &self.new_log, self.to);
+        conversion.in_place().dry_run().other_tables_to(self.state.as_ref())
     }
 
     /// Leaves a stopped node with exactly one log.
@@ -254,19 +253,19 @@ impl Member<'_> {
 
     pub(super) fn back_up(&self) -> Outcome {
         let archive = self.backup_name("tar.gz")?;
-        let mut line = command_line!["backup", self.data, archive];
+        let mut backup = self.backup(&archive);
         if let Some(state) = &self.state
             && self.exists(state)
             && !self.is_in_data_dir(state)
         {
             self.say(&format!("note: the backup does not contain {}", state.display()));
-            line.push("--alone".into());
+            backup = backup.alone();
         }
-        self.must("backing up", line)?;
-        let mut exit = self.exit_of(command_line!["verify", archive])?;
+        self.accept("backing up", self.run_backup(backup))?;
+        let mut exit = self.run_verify(&archive);
         if exit == Exit::Findings && self.is_cured_by_copy(&self.log) {
             let target = self.backup_name("restored")?;
-            exit = self.exit_of(command_line!["restore", "--dry-run", archive, target])?;
+            exit = self.plan_restore(&archive, &target);
         }
         self.accept("checking the backup", exit)?;
         self.say(&format!("backed up to {}", archive.display()));
@@ -285,7 +284,7 @@ impl Member<'_> {
 
     fn verify(&self) -> Outcome {
         let log = self.current_log().display();
-        match self.exit_of(command_line!["verify", self.node_path()])? {
+        match self.run_verify(self.node_path()) {
             Exit::Findings if self.is_cured_by_copy(self.current_log()) => {
                 self.say(&format!(
                     "note: converting {log} removes its only errors, which are resurrected entries \
@@ -317,31 +316,8 @@ impl Member<'_> {
         Err(self.failure(Kind::NotFound, &text))
     }
 
-    /// The `migrate` command that converts `source` into the log `to`.
-    fn conversion(&self, source: &Path, target: &Path, to: &ServerLog) -> Vec<OsString> {
-        let mut line =
-            command_line!["migrate", source, target, "--yes", "--to", to.format.as_str()];
-        for (flag, value) in [("--allow-loss", to.allowed_losses), ("--time-form", to.time_form)] {
-            line.extend(command_line![flag, value].into_iter().filter(|_| !value.is_empty()));
-        }
-        line
-    }
-
-    /// The flags that describe the redb file of a rollback.
-    pub(super) fn redb_target(&self) -> Vec<OsString> {
-        let schema = self.settings.schema.iter().map(|it| format!("--to-redb-schema={it}"));
-        // A joined file has the format of the state machine's file.
-        let format = self.settings.file_format.iter().filter(|_| self.state.is_none());
-        let mut flags: Vec<OsString> =
-            schema.chain(format.map(|it| format!("--redb-format={it}"))).map(Into::into).collect();
-        flags.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-from", it]));
-        let keys = self.settings.keys.as_deref().unwrap_or_default().split_whitespace();
-        flags.extend(keys.flat_map(|key| command_line!["--redb-key", key]));
-        flags
-    }
-
-    fn migrate(&self, task: &str, line: Vec<OsString>) -> Outcome {
-        self.accept_conversion(task, self.exit_of(line)?)
+    fn migrate(&self, task: &str, call: Call<Migrate>) -> Outcome {
+        self.accept_conversion(task, self.run_migrate(call))
     }
 
     pub(super) fn accept_conversion(&self, task: &str, exit: Exit) -> Outcome {
@@ -395,10 +371,10 @@ impl Member<'_> {
         self.remove_converted()?;
         self.create_dirs(&self.converted())?;
         let installation = self.installation();
-        let mut line = self.conversion(&self.log, &installation.result, self.to);
-        let copies = installation.also.iter();
-        line.extend(copies.flat_map(|(copy, _)| command_line!["--other-tables-to", copy]));
-        self.migrate(&format!("converting {}", self.log.display()), line)?;
+        let copy_of_state = installation.also.first().map(|(copy, _)| copy);
+        let call = self.conversion(&self.log, &installation.result, self.to);
+        let task = format!("converting {}", self.log.display());
+        self.migrate(&task, call.other_tables_to(copy_of_state))?;
         let change = self.change_of(&installation, &lease)?;
         let fingerprint =
             Fingerprint::of(lease.node(), Some(&change), Losses::NONE, &mut self.session.watch());
@@ -457,10 +433,7 @@ impl Member<'_> {
         drop(watch);
         self.execute(&mut lease, &origin, &change, Losses::NONE)?;
         self.remove_converted()?;
-        self.must(
-            "checking the new log after the switch",
-            command_line!["verify", self.node_path()],
-        )?;
+        self.accept("checking the new log after the switch", self.run_verify(self.node_path()))?;
         self.say(&format!("switched to {}", self.to.format));
         Ok(())
     }
@@ -523,9 +496,9 @@ impl Member<'_> {
         }
         if is_switched && !self.revert()? && !self.restore_kept()? {
             self.say("the new log has new writes, or the old one is unusable; converting it back");
-            let mut line = self.conversion(&self.new_log, &self.log, self.from);
-            line.extend(command_line!["--in-place"].into_iter().chain(self.redb_target()));
-            self.migrate(&format!("converting {}", self.new_log.display()), line)?;
+            let call = self.conversion(&self.new_log, &self.log, self.from).in_place();
+            let task = format!("converting {}", self.new_log.display());
+            self.migrate(&task, call.rolling_back(self.redb_target()?))?;
             self.retire_state()?;
         }
         self.remove_converted()?;

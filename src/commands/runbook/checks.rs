@@ -4,8 +4,8 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::commands::runbook::parts::{Member, Outcome, command_line};
-use crate::commands::{Command, backup};
+use crate::commands::backup;
+use crate::commands::runbook::parts::{Member, Outcome};
 use crate::runbook::is_usual_place;
 use crate::store::journal::resolved;
 use crate::store::open::app_files::app_files_at;
@@ -49,7 +49,7 @@ impl Member<'_> {
         if !is_old || self.has_two_logs() {
             return Ok(());
         }
-        match self.exit_of([self.dry_run(), command_line!["--live"]].concat())? {
+        match self.run_migrate(self.dry_run().live()) {
             Exit::Locked => {
                 self.say(NOT_REHEARSED);
                 Ok(())
@@ -62,9 +62,7 @@ impl Member<'_> {
     fn check_settings(&self) -> Result<()> {
         let steps = || self.settings.steps.iter().map(String::as_str);
         self.check_keep()?;
-        self.parse(
-            [command_line!["migrate", "old", "new", "--to=redb"], self.redb_target()].concat(),
-        )?;
+        self.redb_target()?;
         if steps().any(|step| !READING_STEPS.contains(&step)) {
             self.check_backups()?;
         }
@@ -84,11 +82,7 @@ impl Member<'_> {
     /// if no live copy can be made.
     pub(super) fn rehearse_backup(&self) -> Result<bool> {
         let is_running = self.log_in_use()?.is_some();
-        // `BACKUPS` may not exist yet, and has its own checks.
-        let mut line = command_line!["backup", self.data, "-", "--dry-run"];
-        line.extend(is_running.then(|| "--live".into()));
-        let Command::Backup(flags) = self.parse(line)?.0.command else { return Ok(false) };
-        match backup::rehearse(self.session, &flags) {
+        match backup::rehearse(self.session, &self.planned_backup(is_running)) {
             // A live copy can fail for reasons that end when the server stops.
             Err(failure) if !is_running || failure.kind == Kind::Refused => {
                 self.say("the backup would fail");

@@ -3,15 +3,12 @@
 //!
 //! Installed scripts depend on the names of these parts and flags, and on their exit codes.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Parser, ValueEnum};
+use clap::{Args, ValueEnum};
 
 use crate::change::{self, Lease, Node};
-use crate::commands::Command;
-use crate::commands::{Arguments, dispatch};
-use crate::migrate::Destined;
 use crate::runbook::strays::process_using_log;
 use crate::runbook::{Name, ServerLog, new_log_of_node};
 use crate::store::journal::{self, Recorded, Status, resolved};
@@ -22,7 +19,7 @@ use crate::store::{Format, Found, OpenOptions, Recognised, with_suffix};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
-use crate::ui::report::{Color, Exit, words};
+use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
 use crate::ui::{changing, errors};
 use crate::vfs::{Clock, Fs, parent_of};
@@ -105,12 +102,6 @@ pub(super) struct Member<'a> {
     /// The file of the state machine, if that is split off.
     pub state: Option<PathBuf>,
 }
-
-/// The arguments of a raftlog command, from words and paths.
-macro_rules! line {
-    ($($word:expr),* $(,)?) => { vec![$(std::ffi::OsString::from(&$word)),*] };
-}
-pub(super) use line as command_line;
 
 pub(super) fn run(
     session: &Session,
@@ -361,37 +352,6 @@ impl<'a> Member<'a> {
         |error| changing::failure(error, &self.session.context(self.current_log()))
     }
 
-    /// Parses a raftlog command, and adds the script's layout file to it.
-    pub fn parse(&self, mut line: Vec<OsString>) -> Result<(Arguments, Vec<OsString>)> {
-        let takes_layout = line.first().is_some_and(|command| command != "restore");
-        if let Some(layout) = self.settings.layout.as_ref().filter(|_| takes_layout) {
-            line.push(format!("--redb-layout={layout}").into());
-        }
-        let parsed = Arguments::try_parse_from(line!["raftlog"].iter().chain(&line));
-        let parsed = parsed.map_err(|error| {
-            let text = error.to_string();
-            let reason = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
-            self.failure(Kind::Usage, &format!("a setting is wrong: {reason}"))
-        })?;
-        Ok((parsed, line))
-    }
-
-    /// Runs a raftlog command in this process.
-    pub fn exit_of(&self, mut line: Vec<OsString>) -> Result<Exit> {
-        line.push("--quiet".into());
-        let (mut parsed, line) = self.parse(line)?;
-        // A copy that is not installed at once waits for the switch.
-        if let Command::Migrate(copy) = &mut parsed.command
-            && !copy.in_place
-        {
-            copy.destined = Some(Destined { log: self.new_log.clone(), state: self.state.clone() });
-        }
-        let mut session = Session::new(line, Color::Auto);
-        session.interruption = self.session.interruption.clone();
-        let ended = dispatch(&session, parsed.command);
-        Ok(ended.unwrap_or_else(|failure| session.print_failure(&failure)))
-    }
-
     /// Ends the part unless `exit`, the result of the `task`, is success or a warning.
     pub fn accept(&self, task: &str, exit: Exit) -> Outcome {
         match exit {
@@ -403,11 +363,6 @@ impl<'a> Member<'a> {
             }
         }
         Ok(())
-    }
-
-    /// Runs a raftlog command that must succeed.
-    pub fn must(&self, task: &str, line: Vec<OsString>) -> Outcome {
-        self.accept(task, self.exit_of(line)?)
     }
 
     /// 12 if the node has two logs, 11 if its server is running, and otherwise 0.

@@ -47,7 +47,6 @@ pub fn run(
 
 /// This command with `--keep`, and without the report that it has already written.
 pub fn keep_command(session: &Session) -> String {
-    let mut context = session.context(Path::new(""));
-    context.arguments = context.arguments_without(Some("--report"));
+    let context = session.context(Path::new("")).without(&["report"]);
     context.rerun_with(&format!("--keep {}", new_path(Path::new("crashed"), "")))
 }

@@ -5,6 +5,8 @@ mod wal;
 
 use std::path::Path;
 
+use crate::migrate::LossName;
+use crate::model::TimeForm;
 use crate::store::Format;
 use crate::store::open::app_files::usual_fastlog;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
@@ -102,22 +104,20 @@ pub struct ServerLog {
     /// The setting that makes a server open this log. The script puts this text in single quotes,
     /// so it must not contain any.
     pub required_setting: &'static str,
-    /// The value of `--allow-loss` when another log is converted to this one; empty if nothing is
-    /// lost.
-    pub allowed_losses: &'static str,
-    /// The value of `migrate --time-form` (`old` or `new`) when converting to this log. If empty,
-    /// append times keep their encoding.
-    pub time_form: &'static str,
+    /// What a conversion of another log to this one loses.
+    pub allowed_loss: Option<LossName>,
+    /// The encoding of append times that the server needs in this log. `None` keeps their encoding.
+    pub time_form: Option<TimeForm>,
 }
 
 impl ServerLog {
-    const fn boltdb(path: &'static str, needs: &'static str, times: &'static str) -> ServerLog {
+    const fn boltdb(path: &'static str, needs: &'static str, times: Option<TimeForm>) -> ServerLog {
         ServerLog {
             format: Format::BoltDb,
             ending: "boltdb",
             path,
             required_setting: needs,
-            allowed_losses: "",
+            allowed_loss: None,
             time_form: times,
         }
     }
@@ -128,7 +128,7 @@ impl ServerLog {
             ending: "raft-wal",
             path,
             required_setting: needs,
-            allowed_losses: "hole",
+            allowed_loss: Some(LossName::Hole),
             time_form: KEEP_FORM,
         }
     }
@@ -245,7 +245,7 @@ impl Procedure {
 }
 
 /// The value of [`ServerLog::time_form`] that leaves the encoding of append times unchanged.
-const KEEP_FORM: &str = "";
+const KEEP_FORM: Option<TimeForm> = None;
 const DKRON_BOLTDB_LOG: ServerLog =
     ServerLog::boltdb("raft/raft.db", "no --fast option", KEEP_FORM);
 const DKRON_FASTLOG_LOG: ServerLog = ServerLog {
@@ -253,7 +253,7 @@ const DKRON_FASTLOG_LOG: ServerLog = ServerLog {
     ending: "fastlog",
     path: "raft/raft.db",
     required_setting: "the --fast option",
-    allowed_losses: "appended-at",
+    allowed_loss: Some(LossName::AppendedAt),
     time_form: KEEP_FORM,
 };
 
@@ -298,7 +298,7 @@ static REDB_TO_FASTLOG: Procedure = Procedure {
         ending: "redb",
         path: "raft/raft.db",
         required_setting: "the option for redb",
-        allowed_losses: "",
+        allowed_loss: None,
         time_form: KEEP_FORM,
     },
     to: ServerLog {
@@ -306,7 +306,7 @@ static REDB_TO_FASTLOG: Procedure = Procedure {
         ending: "fastlog",
         path: "raft/raft.db",
         required_setting: "the option for FastLog",
-        allowed_losses: "",
+        allowed_loss: None,
         time_form: KEEP_FORM,
     },
     title: "From redb to raftlog's FastLog",

@@ -3,6 +3,7 @@
 //! logs exist.
 
 use super::{Procedure, ServerLog};
+use crate::model::TimeForm;
 use crate::store::servers::services::{CONSUL, NOMAD, VAULT};
 
 const LOSSES: &str = "\
@@ -16,20 +17,26 @@ number of seconds that this takes.";
 const NO_ROLLBACK_LOSSES: &str = "nothing else is lost either";
 
 // The last argument of `ServerLog::boltdb` is the encoding of append times that the program can
-// read, "old" or "new". It is empty if the program reads both; the times are then left unchanged.
-const CONSUL_BOLTDB_LOG: ServerLog =
-    ServerLog::boltdb("raft/raft.db", r#"no raft_logstore { backend = "wal" }"#, "old");
+// read. It is `None` if the program reads both; the times are then left unchanged.
+const CONSUL_BOLTDB_LOG: ServerLog = ServerLog::boltdb(
+    "raft/raft.db",
+    r#"no raft_logstore { backend = "wal" }"#,
+    Some(TimeForm::Old),
+);
 const CONSUL_WAL_LOG: ServerLog =
     ServerLog::raft_wal("raft/wal", r#"raft_logstore { backend = "wal" }"#);
 const NOMAD_BOLTDB_LOG: ServerLog = ServerLog::boltdb(
     "server/raft/raft.db",
     r#"no raft_logstore { backend = "wal" } in the server block"#,
-    "",
+    None,
 );
 const NOMAD_WAL_LOG: ServerLog =
     ServerLog::raft_wal("server/raft/wal", r#"server { raft_logstore { backend = "wal" } }"#);
-const VAULT_BOLTDB_LOG: ServerLog =
-    ServerLog::boltdb("raft/raft.db", r#"no raft_wal = "true" in storage "raft""#, "new");
+const VAULT_BOLTDB_LOG: ServerLog = ServerLog::boltdb(
+    "raft/raft.db",
+    r#"no raft_wal = "true" in storage "raft""#,
+    Some(TimeForm::New),
+);
 const VAULT_WAL_LOG: ServerLog =
     ServerLog::raft_wal("raft/wal", r#"storage "raft" { raft_wal = "true" }"#);
 
