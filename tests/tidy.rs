@@ -23,6 +23,7 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
             &["salvage"],
             &["containers"],
             &["formats"],
+            &["relation"],
             &["app_files"],
         ],
     ),
@@ -30,7 +31,7 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
     (
         "crates/store/src",
         &[
-            &["api", "codec", "io", "salvage", "target"],
+            &["api", "codec", "io", "relation", "salvage", "target"],
             &["containers", "journal"],
             &["formats"],
             &["servers"],

@@ -143,12 +143,3 @@ pub(crate) fn compare_entries(
         }
     }
 }
-
-/// Whether two entries have the same payload, and the same append time if both have one.
-pub(crate) fn has_same_contents(one: &Entry, other: &Entry) -> bool {
-    let time = |entry: &Entry| {
-        entry.extra.appended_at.instant().map(|it| (it.unix_seconds, it.nanoseconds))
-    };
-    one.payload_bytes() == other.payload_bytes()
-        && time(one).zip(time(other)).is_none_or(|(a, b)| a == b)
-}

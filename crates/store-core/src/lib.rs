@@ -29,6 +29,7 @@ pub mod containers;
 pub mod formats;
 pub mod io;
 mod new_store;
+pub mod relation;
 pub mod salvage;
 
 /// Creates new stores atomically.

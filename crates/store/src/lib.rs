@@ -33,7 +33,7 @@ pub mod servers;
 pub use raftlog_store_core::target;
 use raftlog_store_core::{api, io};
 #[doc(hidden)]
-pub use raftlog_store_core::{codec, salvage};
+pub use raftlog_store_core::{codec, relation, salvage};
 
 pub use api::{
     Checked, Choice, Entries, Format, GroupSnapshot, HeadPiece, HeadRuns, Heads, Holds, Level,

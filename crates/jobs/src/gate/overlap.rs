@@ -1,13 +1,11 @@
-//! Compares the entries that two logs both have.
+//! Counts what the entries that two logs both have say about their history.
 
-use crate::copy::has_same_contents;
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
+use crate::model::{EntryKind, LogIndex, LogState};
 use crate::node::Log;
 use crate::node::logs::ReadLog;
 use crate::store::StoreError;
-use crate::store::embedded::GroupLayout;
-use crate::store::redb::has_known_terms;
+use crate::store::relation::{Match, Pair, Relation, Side, Walk};
 
 /// How a log that leaves a node relates to the log that stays.
 #[derive(Default)]
@@ -34,34 +32,24 @@ impl Overlap {
         staying: &ReadLog,
         observer: &mut dyn Observer,
     ) -> Result<Overlap, StoreError> {
-        let mut own = readable_entries(leaving, &log.group)?;
-        let mut others = readable_entries(staying, &log.group)?.peekable();
+        let missing = LogState::default();
+        let other_log = staying.node.logs.iter().find(|other| other.group == log.group);
+        let other_state = other_log.map_or(&missing, |other| &other.state);
+        let relation = Relation::of(
+            Side::new(leaving.opened.store.as_ref(), &log.group, &log.state),
+            Side::new(staying.opened.store.as_ref(), &log.group, other_state),
+        );
         let stopped = |_| StoreError::Stopped;
         let mut meter = Meter::start(Phase::Comparing, None, None, observer).map_err(stopped)?;
         let begins_with_cluster = log.first.is_some_and(|it| it.index.0 <= 1);
-        let has_terms =
-            [leaving, staying].iter().all(|log| has_known_terms(log.opened.store.as_ref()));
-        let own_layout = GroupLayout::of(&log.state);
-        let other_log = staying.node.logs.iter().find(|other| other.group == log.group);
-        let other_layout = other_log.and_then(|other| GroupLayout::of(&other.state));
         let mut overlap = Overlap::default();
-        while others.peek().is_some()
-            && let Some(entry) = own.next().transpose()?
-        {
-            meter.entry(entry.payload_bytes().len() as u64, observer).map_err(stopped)?;
-            let mut same_index = None;
-            while let Some(other) =
-                others.next_if(|it| !it.as_ref().is_ok_and(|it| it.index > entry.index))
-            {
-                same_index = Some(other?).filter(|it| it.index == entry.index);
-            }
-            let Some(other) = same_index else { continue };
-            let is_same_payload = has_same_contents(&entry, &other)
-                || is_row_of(&entry, &other, other_layout.as_ref())
-                || is_row_of(&other, &entry, own_layout.as_ref());
-            // An unknown term is somewhere in the payload, so another payload may have another term.
-            let is_same_term = if has_terms { entry.term == other.term } else { is_same_payload };
-            let is_equal = is_same_term && is_same_payload;
+        for pair in relation.pairs(Walk::Readable)? {
+            let pair = pair?;
+            let (Pair::Own(read) | Pair::Other(read) | Pair::Both(read, ..)) = &pair;
+            meter.entry(read.payload_bytes().len() as u64, observer).map_err(stopped)?;
+            let Pair::Both(entry, other, found) = pair else { continue };
+            let is_same_term = found != Match::OtherTerm;
+            let is_equal = found == Match::Equal;
             let are_commands = [entry.kind, other.kind] == [EntryKind::Command; 2];
             overlap.has_common_start |= is_equal && overlap.replaced.is_none();
             overlap.has_last |= is_equal && log.last == Some(entry.id());
@@ -89,24 +77,4 @@ impl Overlap {
         let is_damage = self.has_last && !self.has_other_term && self.other_commands <= 1;
         if is_damage { None } else { self.replaced }
     }
-}
-
-/// Whether the payload of `whole` is the row of `decoded`, an entry of a group with this `layout`. A log
-/// that is read by a layout file has whole rows as payloads, whereas an adapter stores only the command.
-fn is_row_of(whole: &Entry, decoded: &Entry, layout: Option<&GroupLayout>) -> bool {
-    let row = layout.and_then(|layout| layout.row(decoded, None));
-    row.is_some_and(|row| *row == *whole.payload_bytes())
-}
-
-fn readable_entries(
-    log: &ReadLog,
-    group: &GroupId,
-) -> Result<impl Iterator<Item = Result<Entry, StoreError>>, StoreError> {
-    let entries = match log.opened.store.entries(group, IndexRange::ALL) {
-        Err(StoreError::Fault(_)) => None,
-        other => Some(other?),
-    };
-    let readable =
-        entries.into_iter().flatten().filter(|it| !matches!(it, Err(StoreError::Fault(_))));
-    Ok(readable.map(|it| Ok(it?.entry)))
 }

@@ -9,7 +9,6 @@
 
 mod elsewhere;
 
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,12 +17,13 @@ use jiff::Timestamp;
 
 use crate::model::remedy::Advice;
 use crate::model::{
-    AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
+    AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex, LogState,
 };
 use crate::runbook::Name;
 use crate::store::open::Found;
 use crate::store::open::app_files::is_ahead;
 use crate::store::redb::placeholder;
+use crate::store::relation::{Fate, Match, Pair, Relation, Side, Walk};
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Entries, OpenError, OpenStore, Snapshot, StoreError};
 use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
@@ -90,20 +90,22 @@ impl FoundLog {
         self.bounds_of(&self.first_group())
     }
 
+    /// The state of `group`, which is the default if this log lacks the group.
+    fn state_of(&self, group: &GroupId) -> Result<LogState, StoreError> {
+        if !self.groups.contains(group) {
+            return Ok(LogState::default());
+        }
+        self.opened.store.state(group)
+    }
+
     /// The index range of `group`, or `None` if the group has no entries in this log.
     fn bounds_of(&self, group: &GroupId) -> Result<Option<IndexRange>, StoreError> {
-        if !self.groups.contains(group) {
-            return Ok(None);
-        }
-        Ok(self.opened.store.state(group)?.bounds)
+        Ok(self.state_of(group)?.bounds)
     }
 
     /// The last entry that the log itself records as purged from `group`.
     fn purged_in(&self, group: &GroupId) -> Result<Option<LogIndex>, StoreError> {
-        if !self.groups.contains(group) {
-            return Ok(None);
-        }
-        Ok(self.opened.store.state(group)?.compacted.map(|id| id.index))
+        Ok(self.state_of(group)?.compacted.map(|id| id.index))
     }
 
     /// Whether no group has ever had entries.
@@ -187,17 +189,6 @@ impl FoundLog {
 
 fn is_command(entry: &Entry) -> bool {
     entry.kind == EntryKind::Command
-}
-
-/// Whether two entries with the same index are the same write. The append times are compared too,
-/// because a new leader may write the same bytes again.
-fn is_same_write(a: &Entry, b: &Entry) -> bool {
-    let time_of = |entry: &Entry| {
-        entry.extra.appended_at.instant().map(|time| (time.unix_seconds, time.nanoseconds))
-    };
-    let times = time_of(a).zip(time_of(b));
-    (a.term, a.kind, a.payload_bytes()) == (b.term, b.kind, b.payload_bytes())
-        && times.is_none_or(|(a, b)| a == b)
 }
 
 /// Finds the files and directories in `places` that do not belong to the node. `keep` is the name
@@ -335,36 +326,15 @@ fn count_lost_commands(
         let continues_old = own_may_be_new_log
             && (own.bounds_of(group)?.map(IndexRange::first) > old_end
                 || own.purged_in(group)? >= old_end);
-        if !continues_old && !is_tail_replaced(own, kept, group)? {
-            lost += count_unique_commands(own, kept, group)?[1];
+        if continues_old {
+            continue;
+        }
+        let difference = Difference::of(own, kept, group)?;
+        if !difference.is_tail_replaced {
+            lost += difference.other_commands;
         }
     }
     Ok(lost)
-}
-
-/// Whether `own` has all of `old` but a tail that a later leader has replaced. Raft replaces only
-/// entries that were never committed: the last server to stop often writes some that reach nobody.
-fn is_tail_replaced(own: &FoundLog, old: &FoundLog, group: &GroupId) -> Result<bool, StoreError> {
-    // The tail is short, so a log that has not even reached its end has lost more.
-    let bounds = own.bounds_of(group)?.zip(old.bounds_of(group)?);
-    let bounds = bounds.filter(|(own, old)| own.last() >= old.last());
-    let Some((common, old_end)) =
-        bounds.and_then(|(own, old)| Some((own.intersection(old)?, old.last())))
-    else {
-        return Ok(false);
-    };
-    let last = old.entries_of(group, IndexRange::single(old_end))?.next().transpose()?;
-    // A cluster that was started empty can write the same first membership, but no same command.
-    let mut share_history = false;
-    for (a, b) in own.entries_of(group, common)?.zip(old.entries_of(group, common)?) {
-        let (a, b) = (a?.entry, b?.entry);
-        if a.index != b.index || !is_same_write(&a, &b) {
-            let is_later = last.is_some_and(|last| a.term > last.entry.term);
-            return Ok(share_history && a.index == b.index && is_later);
-        }
-        share_history |= is_command(&a);
-    }
-    Ok(false)
 }
 
 /// Whether the script was interrupted between the two renames that swap the logs. In that state
@@ -407,9 +377,9 @@ fn choose_own(
 ) -> Result<Result<(FoundLog, FoundLog), Verdict>, StoreError> {
     let (mut only_a, mut only_b) = (0, 0);
     for group in a.groups.union(&b.groups) {
-        let [unique_a, unique_b] = count_unique_commands(&a, &b, group)?;
-        only_a += unique_a;
-        only_b += unique_b;
+        let difference = Difference::of(&a, &b, group)?;
+        only_a += difference.own_commands;
+        only_b += difference.other_commands;
     }
     let is_a = match (only_a, only_b) {
         _ if keep == Some(&a.name) => true,
@@ -454,51 +424,64 @@ fn term_and_index(id: LogId) -> (u64, u64) {
     (id.term.0, id.index.0)
 }
 
-/// Counts the commands of `group` that only `a` has, and those that only `b` has. If both logs have
-/// the same write at their first common index, earlier commands are not counted, because the log
-/// that lacks them has compacted them.
-fn count_unique_commands(
-    a: &FoundLog,
-    b: &FoundLog,
-    group: &GroupId,
-) -> Result<[u64; 2], StoreError> {
-    let counted_from = [first_expected_index(a, b, group)?, first_expected_index(b, a, group)?];
-    let mut log_a = a.entries_of(group, IndexRange::ALL)?;
-    let mut log_b = b.entries_of(group, IndexRange::ALL)?;
-    let next = |log: &mut Entries<'_>| -> Result<Option<Entry>, StoreError> {
-        Ok(log.next().transpose()?.map(|located| located.entry))
-    };
-    let (mut entry_a, mut entry_b) = (next(&mut log_a)?, next(&mut log_b)?);
-    let mut unique_commands = [0, 0];
-    let mut have_common_index = false;
-    loop {
-        let order = match (&entry_a, &entry_b) {
-            (None, None) => return Ok(unique_commands),
-            (Some(_), None) => Ordering::Less,
-            (None, Some(_)) => Ordering::Greater,
-            (Some(a), Some(b)) => a.index.cmp(&b.index),
-        };
-        let [mut is_only_in_a, mut is_only_in_b] = [order.is_le(), order.is_ge()];
-        if let (Ordering::Equal, Some(a), Some(b)) = (order, &entry_a, &entry_b) {
-            if is_same_write(a, b) {
-                [is_only_in_a, is_only_in_b] = [false, false];
-                if !have_common_index {
-                    unique_commands = [0, 0];
+/// The commands of one group that only one of two logs has.
+#[derive(Default)]
+struct Difference {
+    own_commands: u64,
+    other_commands: u64,
+    /// Whether the first log has all of the second but a tail that a later leader has replaced. The last
+    /// server to stop often writes some entries that reach nobody.
+    is_tail_replaced: bool,
+}
+
+impl Difference {
+    fn of(own: &FoundLog, other: &FoundLog, group: &GroupId) -> Result<Difference, StoreError> {
+        let own_state = own.state_of(group)?;
+        let other_state = other.state_of(group)?;
+        let relation = Relation::of(
+            Side::new(own.opened.store.as_ref(), group, &own_state),
+            Side::new(other.opened.store.as_ref(), group, &other_state),
+        );
+        let own_start = first_expected_index(own, other, group)?;
+        let other_start = first_expected_index(other, own, group)?;
+        let counted = |entry: &Entry, start| u64::from(is_command(entry) && entry.index >= start);
+        let [_, other_end] = relation.ends();
+
+        let mut difference = Difference::default();
+        let mut has_common_index = false;
+        let mut has_differed = false;
+        // A cluster that was started empty can write the same first membership, but no same command.
+        let mut shares_history = false;
+        for pair in relation.pairs(Walk::Whole)? {
+            match pair? {
+                Pair::Own(entry) => difference.own_commands += counted(&entry, own_start),
+                Pair::Other(entry) => {
+                    difference.other_commands += counted(&entry, other_start);
+                    has_differed |= has_common_index;
+                }
+                Pair::Both(entry, _, Match::Equal) => {
+                    // The log that lacks the earlier commands has compacted them.
+                    if !has_common_index {
+                        difference = Difference::default();
+                    }
+                    has_common_index = true;
+                    shares_history |= is_command(&entry);
+                }
+                Pair::Both(entry, others, _) => {
+                    difference.own_commands += counted(&entry, own_start);
+                    difference.other_commands += counted(&others, other_start);
+                    if !has_differed {
+                        let is_later = other_end.last.is_some_and(|last| entry.term > last.term);
+                        // The tail is short, so a log that has not even reached its end has lost more.
+                        difference.is_tail_replaced =
+                            shares_history && is_later && other_end.fate == Fate::Replaced;
+                    }
+                    has_common_index = true;
+                    has_differed = true;
                 }
             }
-            have_common_index = true;
         }
-        let is_command_from = |entry: &Option<Entry>, from: LogIndex| {
-            entry.as_ref().is_some_and(|entry| is_command(entry) && entry.index >= from)
-        };
-        unique_commands[0] += u64::from(is_only_in_a && is_command_from(&entry_a, counted_from[0]));
-        unique_commands[1] += u64::from(is_only_in_b && is_command_from(&entry_b, counted_from[1]));
-        if order.is_le() {
-            entry_a = next(&mut log_a)?;
-        }
-        if order.is_ge() {
-            entry_b = next(&mut log_b)?;
-        }
+        Ok(difference)
     }
 }
 

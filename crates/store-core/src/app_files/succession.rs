@@ -1,4 +1,5 @@
-//! Compares a redb log with its FastLog. While both exist, the application may have run on either.
+//! Judges the [`Relation`] of a redb log and its FastLog, with what their conversion has recorded. While both
+//! exist, the application may have run on either.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,8 @@ use crate::formats::embedded::{
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{LAYOUT_KEY, is_vote_key};
-use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, LogState, Term};
+use crate::relation::{Match, Relation, Side, has_later_term};
+use raftlog_model::{EntryKind, GroupId, IndexRange, LogIndex, LogState, Term};
 
 /// Whether a group with this `state` no longer ends where it ended when it was copied to the FastLog in
 /// which it has the state `in_fastlog`. `None` if that FastLog does not record it.
@@ -30,12 +32,14 @@ pub fn is_source_of(old: &dyn Store, fastlog: &dyn Store) -> bool {
 pub fn has_same_last_entries(log: &dyn Store, other: &dyn Store) -> Option<bool> {
     let is_same = |group: &GroupId| {
         let state = log.state(group).ok()?;
-        if state.schema != other.state(group).ok()?.schema {
+        let other_state = other.state(group).ok()?;
+        if state.schema != other_state.schema {
             return None;
         }
-        let own = entry_at(log, group, last_index(&state)?)?;
-        let others = entry_at(other, group, own.index)?;
-        Some(own.term == others.term && own.payload_bytes() == others.payload_bytes())
+        let own = Side::new(log, group, &state);
+        let found =
+            Relation::of(own, Side::new(other, group, &other_state)).at(last_index(&state)?)?;
+        Some(found == Match::Equal)
     };
     log.groups().ok()?.iter().filter_map(is_same).reduce(|all, next| all && next)
 }
@@ -46,8 +50,8 @@ pub fn continues_history(old: &dyn Store, fastlog: &dyn Store) -> bool {
     /// A later leader replaces only the last few entries.
     const SEARCHED_MAX: usize = 64;
     let is_unproven = |group: &GroupId, state: &LogState, old_state: &LogState| {
-        let copy = Side { log: fastlog, group, state };
-        let old = Side { log: old, group, state: old_state };
+        let copy = Side::new(fastlog, group, state);
+        let old = Side::new(old, group, old_state);
         let Some(last) = last_index(state) else { return false };
         let is_shared =
             |index| state.schema == old_state.schema && copy.differs_at(old, index) == Some(false);
@@ -72,14 +76,16 @@ pub fn has_lost_records(state: &LogState, earlier: &LogState) -> bool {
 /// # Errors
 /// If the state of a group cannot be read.
 pub fn is_ahead(log: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> {
-    any_group(log, other, &|_, state, other_state| is_further(state, other_state))
+    any_group(log, other, &|group, state, other_state| {
+        Side::new(log, group, state).is_further_than(Side::new(other, group, other_state))
+    })
 }
 
 /// Whether giving up `log` for `other` may lose an entry or a vote: `log` is ahead, has diverged, or has
 /// damage that may hide its end.
 pub fn has_own_writes(log: &dyn Store, other: &dyn Store) -> bool {
     let is_lost = |group: &GroupId, state: &LogState, other_state: &LogState| {
-        Side { log, group, state }.has_own_writes(Side { log: other, group, state: other_state })
+        Side::new(log, group, state).has_own_writes(Side::new(other, group, other_state))
     };
     is_damaged(log) || any_group(log, other, &is_lost).unwrap_or(true)
 }
@@ -106,8 +112,10 @@ impl Succession {
         let mut old_has_writes = false;
         let mut fastlog_has_writes = false;
         for group in fastlog.groups().ok()?.iter().filter(|group| old_groups.contains(group)) {
-            let old = Side { log: old, group, state: &old.state(group).ok()? };
-            let copy = Side { log: fastlog, group, state: &fastlog.state(group).ok()? };
+            let old_state = old.state(group).ok()?;
+            let old = Side::new(old, group, &old_state);
+            let copy_state = fastlog.state(group).ok()?;
+            let copy = Side::new(fastlog, group, &copy_state);
             if may_have_installed_snapshot(old, copy) {
                 old_has_writes = true;
                 continue;
@@ -161,14 +169,15 @@ pub fn has_gained_entries(old: &dyn Store, fastlog: &dyn Store) -> Result<bool, 
     let groups = BTreeSet::from_iter(fastlog.groups()?);
     let mut missing_groups = 0;
     for group in &old.groups()? {
-        let old = Side { log: old, group, state: &old.state(group)? };
+        let old_state = old.state(group)?;
+        let old = Side::new(old, group, &old_state);
         let state = if groups.contains(group) { Some(fastlog.state(group)?) } else { None };
         let has_returned = |state: &LogState| removed_groups > 0 && is_new_group(group, state);
         let Some(state) = &state.filter(|state| !has_returned(state)) else {
             missing_groups += u64::from(last_index(old.state).is_some());
             continue;
         };
-        let copy = Side { log: fastlog, group, state };
+        let copy = Side::new(fastlog, group, state);
         let end = last_index(state).max(state.snapshot_id().map(|id| id.index)).unwrap_or_default();
         if purge_mark(old.state) > Some(end) || has_later_entry(old, copy) {
             return Ok(true);
@@ -274,19 +283,7 @@ pub fn take_newer_vote(state: &mut LogState, old: &LogState) -> bool {
     true
 }
 
-/// A group in one of two logs.
-#[derive(Clone, Copy)]
-struct Side<'s> {
-    log: &'s dyn Store,
-    group: &'s GroupId,
-    state: &'s LogState,
-}
-
 impl Side<'_> {
-    fn entry(self, index: LogIndex) -> Option<Entry> {
-        entry_at(self.log, self.group, index)
-    }
-
     fn last_term(self) -> Option<Term> {
         Some(self.entry(last_index(self.state)?)?.term)
     }
@@ -296,17 +293,14 @@ impl Side<'_> {
         Some(self.state.bounds?.first().max(other.state.bounds?.first()))
     }
 
-    /// Whether `other` has another entry at `index`. `None` unless both have an entry there.
+    /// Whether `other` is known to have another entry at `index`. `None` unless both have an entry there.
     fn differs_at(self, other: Side<'_>, index: LogIndex) -> Option<bool> {
-        let own = self.entry(index)?;
-        let others = other.entry(index)?;
-        let are_read_alike = self.state.schema == other.state.schema;
-        let differs = own.term != others.term || own.payload_bytes() != others.payload_bytes();
-        Some(are_read_alike && differs)
+        let found = Relation::of(self, other).at(index)?;
+        Some(matches!(found, Match::OtherTerm | Match::OtherContents))
     }
 
     fn has_own_writes(self, other: Side<'_>) -> bool {
-        if is_further(self.state, other.state) {
+        if self.is_further_than(other) {
             return true;
         }
         let is_fastlog = self.log.format() == Format::FastLog;
@@ -384,7 +378,7 @@ fn is_needed_beside(copy: Side<'_>, old: Side<'_>) -> bool {
     {
         return true;
     }
-    let is_unchanged = is_unused(copy.state) && !has_later_term(copy.state, old.state);
+    let is_unchanged = is_unused(copy.state) && has_later_term(copy.state, old.state) != Some(true);
     // The old log gets shorter if a later leader replaces its last entries, or a snapshot all of them.
     let is_superseded = old.last_term().zip(copy.last_term()).is_some_and(|(old, own)| old > own)
         || old.state.hard.commit >= last_index(copy.state);
@@ -395,7 +389,7 @@ fn is_needed_beside(copy: Side<'_>, old: Side<'_>) -> bool {
 /// term. A node that starts on that copy could vote twice.
 pub(crate) fn has_later_vote(state: &LogState, copy: &LogState) -> bool {
     let has_copy_voted = current_candidate(&copy.hard).is_some();
-    has_later_term(state, copy) || (!has_copy_voted && has_other_vote(state, copy))
+    has_later_term(state, copy) == Some(true) || (!has_copy_voted && has_other_vote(state, copy))
 }
 
 /// Whether both logs have entered the same term since the conversion, and have voted for different nodes.
@@ -419,26 +413,16 @@ fn is_damaged(log: &dyn Store) -> bool {
 pub fn is_earlier_copy(copy: &dyn Store, original: &dyn Store) -> bool {
     /// Elections and changes of members may follow the last command.
     const SEARCHED_MAX: usize = 64;
-    let shares_command = |group: &GroupId, state: &LogState, _: &LogState| {
+    let shares_command = |group: &GroupId, state: &LogState, other_state: &LogState| {
         let indexes = (0..=last_index(state).unwrap_or_default().0).rev().take(SEARCHED_MAX);
         let mut entries = indexes.filter_map(|index| entry_at(copy, group, LogIndex(index)));
         let command = entries
             .find(|entry| entry.kind == EntryKind::Command && !entry.payload_bytes().is_empty());
-        command.is_some_and(|own| {
-            entry_at(original, group, own.index)
-                .is_some_and(|other| other.payload_bytes() == own.payload_bytes())
-        })
+        let relation =
+            Relation::of(Side::new(copy, group, state), Side::new(original, group, other_state));
+        command.is_some_and(|own| relation.at(own.index) == Some(Match::Equal))
     };
     !has_own_writes(copy, original) && any_group(copy, original, &shares_command).unwrap_or(false)
-}
-
-fn is_further(state: &LogState, other: &LogState) -> bool {
-    last_index(state) > last_index(other) || has_later_term(state, other)
-}
-
-fn has_later_term(state: &LogState, other: &LogState) -> bool {
-    // Without its layout, a redb log may not show its term.
-    other.hard.term.is_some() && state.hard.term > other.hard.term
 }
 
 /// Whether `test` holds for a group of `log`, with its state there and in `other`.

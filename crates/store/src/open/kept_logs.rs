@@ -4,17 +4,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{
-    Format, OpenOptions, OpeningStep, OpeningWatch, Store, StoreError, StoreFile, leftover,
-};
-use crate::formats::redb::described::ConfirmedLayout;
+use crate::api::{Format, OpenOptions, leftover};
 use crate::journal::{self, Status, resolved};
+use crate::open::logs_beside::Neighbours;
 use crate::open::{Found, OpenStore, recognise};
+use crate::relation::Order;
 use crate::servers::{Recognised, has_usual_name};
 use crate::target::placeholder;
 use raftlog_model::remedy::{Advice, Obstacle, Remedy};
-use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
-use raftlog_vfs::{Clock, Fs, parent_of};
+use raftlog_model::{Code, Finding, GroupId, Place, Severity};
+use raftlog_vfs::{Fs, parent_of};
 
 /// The suffix that a runbook gave to the old log of each format.
 const SUFFIXES: [(Format, &str); 4] = [
@@ -24,60 +23,29 @@ const SUFFIXES: [(Format, &str); 4] = [
     (Format::Redb, "redb"),
 ];
 
-/// Turns the warning about each kept log into information, if the `opened` log continues the kept
-/// log. Otherwise the server may have started empty, and the warning stays.
-///
-/// # Errors
-/// `Stopped`.
-pub(crate) fn note_kept_logs(
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    (opened, options): (&mut OpenStore, &OpenOptions),
-    watch: &mut OpeningWatch<'_>,
-) -> Result<(), StoreError> {
-    let OpenStore { store, description, snapshots } = opened;
-    let snapshot = snapshots.as_ref().and_then(|it| it.list().first()).map(|it| it.index);
-    let read_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
-    for finding in &mut description.findings {
-        let is_stray = (finding.code, finding.severity) == (Code::STRAY_FILES, Severity::Warning);
-        let Some(place) = finding.place.clone().filter(|_| is_stray) else { continue };
-        let own = (description.store.as_path(), description.format);
-        let formats = formats_by_name(fs.as_ref(), &place.file, own);
-        if formats.is_empty() {
-            continue;
-        }
-        let mut watch_kept = |step: OpeningStep| {
-            watch(OpeningStep {
-                done_bytes: read_bytes.saturating_add(step.done_bytes),
-                total_bytes: read_bytes.saturating_add(step.total_bytes),
-            })
-        };
-        let layout = ConfirmedLayout::of(store.as_ref(), None);
-        let redb = ConfirmedLayout::added_to(layout.as_ref(), options).redb;
-        let options = OpenOptions { alone: true, redb, ..OpenOptions::default() };
-        let kept = match OpenStore::open(fs, clock, &place.file, &options, &mut watch_kept) {
-            Ok(kept) if formats.contains(&kept.description.format) => kept,
-            Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
-                return Err(StoreError::Stopped);
-            }
-            _ => continue,
-        };
-        let is_continued = |group: &GroupId| {
-            continues((store.as_ref(), snapshot), kept.store.as_ref(), group) == Some(true)
-        };
-        // A copy that was made later is no predecessor, and may be waiting to replace the log.
-        let written = |files: &[StoreFile]| {
-            files.iter().filter_map(|it| Some(fs.metadata(&it.path).ok()?.modified_unix_ns)).max()
-        };
-        let is_older = written(&kept.description.files) < written(&description.files);
-        if is_older && kept.store.groups().is_ok_and(|groups| groups.iter().all(is_continued)) {
-            let found = format!("the old {} log, kept for a rollback", kept.description.format);
-            *finding = leftover(&place.file, place.len_bytes, &found).as_severity(Severity::Info);
-            let remedy = Remedy::MoveAway(Obstacle::Unneeded, vec![place.file.to_path_buf()]);
-            finding.advice = Some(Advice::usual(remedy, description.path.as_path().into()));
-        }
+/// Whether the opened log continues the leftover. Otherwise the server may have started empty.
+pub(super) fn is_predecessor(fs: &dyn Fs, logs: Neighbours<'_>) -> bool {
+    let written = |log: &OpenStore| {
+        let files = log.description.files.iter();
+        files.filter_map(|file| Some(fs.metadata(&file.path).ok()?.modified_unix_ns)).max()
+    };
+    // A copy that was made later is no predecessor, and may be waiting to replace the log.
+    if written(logs.leftover) >= written(logs.opened) {
+        return false;
     }
-    Ok(())
+    let is_continued = |group: &GroupId| {
+        matches!(logs.judge(group, |relation| relation.order()), Some(Order::Equal | Order::Behind))
+    };
+    logs.leftover.store.groups().is_ok_and(|groups| groups.iter().all(is_continued))
+}
+
+/// The note for a predecessor at `place`.
+pub(super) fn note(logs: Neighbours<'_>, place: &Place) -> Finding {
+    let found = format!("the old {} log, kept for a rollback", logs.leftover.description.format);
+    let mut note = leftover(&place.file, place.len_bytes, &found).as_severity(Severity::Info);
+    let remedy = Remedy::MoveAway(Obstacle::Unneeded, vec![place.file.to_path_buf()]);
+    note.advice = Some(Advice::usual(remedy, logs.opened.description.path.as_path().into()));
+    note
 }
 
 /// Turns the warning about each file that a journal keeps into information. A log that is known
@@ -103,7 +71,6 @@ pub(crate) fn note_journaled_files(fs: &dyn Fs, description: &mut Recognised) {
 /// The logs beside `log` that were kept for a rollback, judging by their names and formats. This
 /// includes the file that an import keeps. No log is opened, so the server may be running.
 pub fn kept_beside(fs: &Arc<dyn Fs>, log: &Recognised) -> Vec<PathBuf> {
-    let own = (log.store.as_path(), log.format);
     let imported = |path: &Path| {
         let (name, _) = path.file_name()?.to_str()?.split_once(".imported")?;
         let original = path.with_file_name(name);
@@ -116,7 +83,7 @@ pub fn kept_beside(fs: &Arc<dyn Fs>, log: &Recognised) -> Vec<PathBuf> {
     let names = fs.list(parent_of(&log.store)).unwrap_or_default();
     let paths = names.iter().filter_map(|it| Some(log.store.with_file_name(it.file_name()?)));
     let is_kept = |path: &PathBuf| {
-        let mut formats = formats_by_name(fs.as_ref(), path, own);
+        let mut formats = formats_by_name(fs.as_ref(), path, log);
         formats.extend(imported(path));
         !formats.is_empty()
             && matches!(recognise(fs, path, &alone), Ok(Found::Store(it)) if formats.contains(&it.format) && it.store == *path)
@@ -131,8 +98,10 @@ pub fn kept_log(finding: &Finding) -> Option<&Path> {
     finding.file().filter(|_| is_note && is_unneeded)
 }
 
-/// The formats in which a predecessor of `log` is kept under the name `kept`.
-fn formats_by_name(fs: &dyn Fs, kept: &Path, (log, own): (&Path, Format)) -> Vec<Format> {
+/// The formats in which a predecessor of the `opened` log is kept under the name `kept`.
+pub(super) fn formats_by_name(fs: &dyn Fs, kept: &Path, opened: &Recognised) -> Vec<Format> {
+    let log = opened.store.as_path();
+    let own = opened.format;
     let Some(suffix) = kept.extension() else { return Vec::new() };
     let original = kept.with_extension("");
     let was_log = |format: &Format| {
@@ -146,35 +115,4 @@ fn formats_by_name(fs: &dyn Fs, kept: &Path, (log, own): (&Path, Format)) -> Vec
     let is_behind_link = || fs.canonicalize(log).ok() == fs.canonicalize(&original).ok();
     let is_compacted = suffix == "old" && (original == log || is_behind_link());
     converted.chain(is_compacted.then_some(own)).collect()
-}
-
-/// Whether the log `own`, whose newest snapshot ends at `snapshot`, is nowhere behind `old`. `None` if
-/// one of them cannot be read.
-fn continues(
-    (own, snapshot): (&dyn Store, Option<LogIndex>),
-    old: &dyn Store,
-    group: &GroupId,
-) -> Option<bool> {
-    let (own_state, old_state) = (own.state(group).ok()?, old.state(group).ok()?);
-    if own_state.hard.term < old_state.hard.term {
-        return Some(false);
-    }
-    let Some(end) = old_state.bounds.map(IndexRange::last) else { return Some(true) };
-    let entry = |store: &dyn Store| {
-        Some(store.entries(group, IndexRange::single(end)).ok()?.next()?.ok()?.entry)
-    };
-    let last = entry(old)?;
-    Some(match entry(own) {
-        // A later leader may have replaced entries that were not committed.
-        Some(found) => {
-            found.term > last.term
-                || (found.term == last.term && found.payload_bytes() == last.payload_bytes())
-        }
-        None => {
-            let compacted = own_state.compacted.map(|id| id.index);
-            own_state.hard.term > Some(Term(0))
-                && (own_state.bounds.is_some_and(|it| it.first() > end)
-                    || snapshot.max(compacted) >= Some(end))
-        }
-    })
 }

@@ -13,6 +13,7 @@ mod kept_logs;
 mod later_conversion;
 #[doc(hidden)]
 pub mod live;
+mod logs_beside;
 mod missing_fastlog;
 
 mod newer_log;
@@ -32,10 +33,10 @@ use crate::formats::driver_of;
 use crate::formats::fastlog::FastLogStore;
 use crate::formats::redb::described::ConfirmedLayout;
 use crate::journal;
-use crate::open::kept_logs::{note_journaled_files, note_kept_logs};
+use crate::open::kept_logs::note_journaled_files;
 use crate::open::later_conversion::note_later_conversion;
 
-use crate::open::newer_log::report_newer_logs;
+use crate::open::logs_beside::judge_leftovers;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
 use crate::servers::{self, Commands, Recognised, Site, UNKNOWN_PROGRAM, is_of_known_server};
@@ -269,7 +270,7 @@ impl Opener<'_> {
         mut description: Recognised,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<OpenStore, OpenError> {
-        let Opener { fs, clock, options, .. } = self;
+        let Opener { fs, options, .. } = self;
         let format = description.format;
         if options.live && !format.can_be_followed() {
             return Err(not_followable(format, &description.store).into());
@@ -298,10 +299,7 @@ impl Opener<'_> {
                 files.read_newer_votes(fs.as_ref(), opened.store.as_ref());
             }
             opened.description.app_files = files.map(Box::new);
-            note_kept_logs(fs, clock, (&mut opened, options), watch)?;
-        }
-        if !options.alone && !options.live {
-            report_newer_logs(fs, clock, &mut opened, watch)?;
+            judge_leftovers(self, &mut opened, watch)?;
         }
         note_journaled_files(fs.as_ref(), &mut opened.description);
         note_later_conversion(self, &mut opened, watch)?;

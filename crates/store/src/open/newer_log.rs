@@ -1,15 +1,15 @@
 //! Detects a renamed or leftover log that is newer than the one the server opens.
 
 use std::path::Path;
-use std::sync::Arc;
 
-use crate::api::{OpenOptions, OpeningStep, OpeningWatch, Store, StoreError};
 use crate::io::shell::unused_name;
 use crate::open::OpenStore;
+use crate::open::logs_beside::Neighbours;
+use crate::relation::{End, Fate};
 use crate::servers::{has_usual_name, original_of};
 use raftlog_model::remedy::{Advice, Disorder, FileChange, Obstacle, Precaution, Rejoin, Remedy};
-use raftlog_model::{Code, Finding, GroupId, IndexRange, LogId, LogIndex, Severity, Term};
-use raftlog_vfs::{Clock, Fs};
+use raftlog_model::{Code, Finding, GroupId, LogId, LogIndex, Severity, Term};
+use raftlog_vfs::Fs;
 
 /// A log's last entry and current term.
 #[derive(Clone, Copy)]
@@ -18,113 +18,108 @@ struct LogEnd {
     term: Term,
 }
 
-/// Opens the files that were reported as leftovers next to the `opened` log. If one of them is a
-/// log that ends later, the server was probably started without its log, or with an older copy of
-/// it. The finding for that file is then reworded to say so, and becomes an error if the `opened`
-/// log is empty. An old copy that ends no later is marked as unneeded. `watch` may stop the search.
-///
-/// # Errors
-/// `Stopped`.
-pub(crate) fn report_newer_logs(
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    opened: &mut OpenStore,
-    watch: &mut OpeningWatch<'_>,
-) -> Result<(), StoreError> {
-    // Only hashicorp/raft logs are compared. Other servers may begin a new history in the same
-    // directory, as etcd does after a restore. A server counts as using hashicorp/raft if it looks
-    // for a `peers.json`.
-    let uses_hashicorp_raft =
-        opened.description.server().is_some_and(|it| it.files.peers.is_some());
-    let own = log_end(opened.store.as_ref()).filter(|_| uses_hashicorp_raft);
-    let Some(mut own) = own else { return Ok(()) };
-    let newest = opened.snapshots.as_ref().and_then(|snapshots| snapshots.list().first());
-    // If the log has reached the term of the newest snapshot, entries up to the snapshot are not
-    // missing: the snapshot replaced them.
-    if let Some(newest) = newest.filter(|newest| newest.term <= own.term) {
-        own.last = own.last.max(LogId { index: newest.index, term: newest.term });
+/// The search for a leftover that ends later than the opened log. The server was then probably started
+/// without its log, or with an older copy of it. A log that was started empty has another history, so only
+/// the ids of the last entries count.
+pub(super) struct NewerLogs<'o> {
+    opened: &'o OpenStore,
+    /// The end of each newer log that could take the place of the opened one, and the position of its finding.
+    swaps: Vec<(Term, LogIndex, usize)>,
+}
+
+impl<'o> NewerLogs<'o> {
+    /// `None` unless the server uses hashicorp/raft, which shows in its `peers.json`. Other servers may begin
+    /// a new history in the same directory, as etcd does after a restore.
+    pub fn beside(opened: &'o OpenStore) -> Option<NewerLogs<'o>> {
+        opened.description.server()?.files.peers.as_ref()?;
+        Some(NewerLogs { opened, swaps: Vec::new() })
     }
-    let description = &mut opened.description;
-    let path: &Path = &description.store;
-    // `watch` has already counted the bytes of the opened log.
-    let mut read_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
-    let mut swaps = Vec::new();
-    for (at, fault) in description.findings.iter_mut().enumerate() {
-        // Only leftovers reported as warnings can be newer logs.
-        let Some(place) = fault.place.clone().filter(|_| fault.severity == Severity::Warning)
-        else {
-            continue;
-        };
-        let other = &*place.file;
+
+    pub fn may_be_at(&self, other: &Path) -> bool {
+        let description = &self.opened.description;
         // After a repair, the damaged log gets this suffix.
-        let suffix = other.extension().unwrap_or_default().to_string_lossy();
-        let is_replaced = suffix.starts_with("damaged");
+        let is_replaced =
+            other.extension().unwrap_or_default().to_string_lossy().starts_with("damaged");
         let server_may_use_it = description.other_logs.iter().any(|log| log.as_path() == other);
-        if other.parent() != path.parent() || is_replaced || server_may_use_it {
-            continue;
-        }
-        let mut watch_other = |step: OpeningStep| {
-            watch(OpeningStep {
-                done_bytes: read_bytes.saturating_add(step.done_bytes),
-                total_bytes: read_bytes.saturating_add(step.total_bytes),
-            })
-        };
-        // Some formats report no progress while they are opened, so give `watch` a chance to stop
-        // the search before each file.
-        if watch_other(OpeningStep { done_bytes: 0, total_bytes: place.len_bytes }).is_break() {
-            return Err(StoreError::Stopped);
-        }
-        let options = OpenOptions { alone: true, ..OpenOptions::default() };
-        let leftover = match OpenStore::open(fs, clock, other, &options, &mut watch_other) {
-            Ok(leftover) => leftover,
-            Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
-                return Err(StoreError::Stopped);
-            }
-            Err(_) => continue,
-        };
-        read_bytes = read_bytes.saturating_add(place.len_bytes);
-        let end = log_end(leftover.store.as_ref());
-        if original_of(other).as_deref() == Some(path) && end.is_some_and(|end| own.reaches(end)) {
+        other.parent() == description.store.parent() && !is_replaced && !server_may_use_it
+    }
+
+    /// Rewords the `finding` at the position `at` if its leftover is newer, and marks an old copy that ends
+    /// no later as unneeded.
+    pub fn judge(&mut self, fs: &dyn Fs, logs: Neighbours<'_>, at: usize, finding: &mut Finding) {
+        let Some(place) = finding.place.clone() else { return };
+        let Some((end, own)) = ends_of(logs) else { return };
+        let description = &self.opened.description;
+        let path = description.store.as_path();
+        let other = &*place.file;
+        if original_of(other).as_deref() == Some(path) && own.reaches(end) {
             let remedy = Remedy::MoveAway(Obstacle::Unneeded, vec![other.into()]);
-            fault.advice = Some(Advice::usual(remedy, description.path.as_path().into()));
+            finding.advice = Some(Advice::usual(remedy, description.path.as_path().into()));
         }
-        let Some(newer_end) = end.filter(|end| end.is_after(own)) else { continue };
+        if !end.is_after(own) {
+            return;
+        }
         // If the older log has a higher term, the server may have voted in that term. It must not
         // forget the vote, so the logs cannot be swapped.
-        let keeps_vote = own.term <= newer_end.term;
-        let fits = |place: &Path| has_usual_name(leftover.description.format, place);
+        let keeps_vote = own.term <= end.term;
+        let fits = |place: &Path| has_usual_name(logs.leftover.description.format, place);
         let can_swap = keeps_vote && fits(path);
         // After a change of format, the newer log belongs under another name than the opened one.
         let can_go_back = keeps_vote && !can_swap && original_of(other).is_some_and(|it| fits(&it));
-        let changes = vec![
-            FileChange::Move(path.into(), unused_name(fs.as_ref(), path, ".older")),
-            FileChange::Move(other.into(), path.into()),
-        ];
-        let remedy = match can_swap {
-            true => Remedy::Rearrange(Disorder::Newer(other.into()), changes),
-            false => Remedy::Rejoin(Rejoin::default()),
-        };
-        swaps.extend(can_swap.then_some((newer_end.last.term, newer_end.last.index, at)));
-        *fault = comparison((path, own), (other, newer_end))
+        let mut remedy = Remedy::Rejoin(Rejoin::default());
+        if can_swap {
+            let changes = vec![
+                FileChange::Move(path.into(), unused_name(fs, path, ".older")),
+                FileChange::Move(other.into(), path.into()),
+            ];
+            remedy = Remedy::Rearrange(Disorder::Newer(other.into()), changes);
+            self.swaps.push((end.last.term, end.last.index, at));
+        }
+        *finding = comparison((path, own), (other, end))
             .with_precaution(can_go_back.then_some(Precaution::GoBackFirst))
             .at(place.clone())
             .with_remedy(remedy);
         // If the opened log has entries, it may be a new history that the operator chose to keep.
         // Then the finding stays a warning.
         if own.last.index == LogIndex(0) {
-            fault.severity = Severity::Error;
+            finding.severity = Severity::Error;
         }
     }
-    // Only the newest of several logs can take the place of the opened one.
-    swaps.sort();
-    for (.., at) in swaps.into_iter().rev().skip(1) {
-        let advice = description.findings.get_mut(at).and_then(|it| it.advice.as_mut());
-        advice.into_iter().for_each(|advice| advice.remedy = Remedy::KeepOne);
+
+    /// Only the newest of several logs can take the place of the opened one.
+    pub fn keep_newest_swap(mut self, findings: &mut [Finding]) {
+        self.swaps.sort();
+        for (.., at) in self.swaps.into_iter().rev().skip(1) {
+            if let Some(advice) = findings.get_mut(at).and_then(|it| it.advice.as_mut()) {
+                advice.remedy = Remedy::KeepOne;
+            }
+        }
     }
-    Ok(())
+}
+
+/// The ends of the leftover and of the opened log. `None` if one cannot be read.
+fn ends_of(logs: Neighbours<'_>) -> Option<(LogEnd, LogEnd)> {
+    let [leftover, opened] = logs.judge(&GroupId::Unnamed, |relation| relation.ends())?;
+    let mut own = LogEnd::of(logs.opened, opened)?;
+    let newest = logs.opened.snapshots.as_ref().and_then(|snapshots| snapshots.list().first());
+    // If the log has reached the term of the newest snapshot, entries up to the snapshot are not
+    // missing: the snapshot replaced them.
+    if let Some(newest) = newest
+        && newest.term <= own.term
+    {
+        own.last = own.last.max(LogId { index: newest.index, term: newest.term });
+    }
+    Some((LogEnd::of(logs.leftover, leftover)?, own))
 }
 
 impl LogEnd {
+    fn of(log: &OpenStore, end: End) -> Option<LogEnd> {
+        let empty = LogId { index: LogIndex(0), term: Term(0) };
+        let last = if end.fate == Fate::Empty { empty } else { end.last? };
+        let term = log.store.state(&GroupId::Unnamed).ok()?.hard.term.unwrap_or_default();
+        Some(LogEnd { last, term })
+    }
+
     /// Whether `other` is ahead of this log in nothing.
     fn reaches(self, other: LogEnd) -> bool {
         self.term >= other.term && (self.last == other.last || self.is_after(other))
@@ -137,18 +132,6 @@ impl LogEnd {
             && self.last.term >= other.last.term
             && self.last != other.last
     }
-}
-
-/// The end of the log in `store`; `None` if it cannot be read.
-fn log_end(store: &dyn Store) -> Option<LogEnd> {
-    let group = GroupId::Unnamed;
-    let state = store.state(&group).ok()?;
-    let term = state.hard.term.unwrap_or_default();
-    let Some(last) = state.bounds.map(IndexRange::last) else {
-        return Some(LogEnd { last: LogId { index: LogIndex(0), term: Term(0) }, term });
-    };
-    let head = store.heads(&group, IndexRange::single(last)).ok()?.find_map(Result::ok)?.head;
-    Some(LogEnd { last: LogId { index: head.index, term: head.term }, term })
 }
 
 /// Compares the two logs. `path` is the one that the server opens.

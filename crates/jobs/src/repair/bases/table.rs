@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::copy::has_same_contents;
 use crate::event::{Meter, Observer};
 use crate::model::{Candidate, Entry, EntryKind, IndexRange, LogId, LogIndex, Term, TimeForm};
 use crate::node::MembershipReader;
@@ -11,6 +10,7 @@ use crate::repair::bases::ranges::{IndexSet, between};
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::{Unused, UnusedKind};
 use crate::store::embedded::GroupLayout;
+use crate::store::relation::has_same_contents;
 use crate::store::servers::{EntryCheck, Soundness};
 use crate::store::{Entries, Located, StoreError};
 
