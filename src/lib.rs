@@ -39,7 +39,7 @@ pub use raftlog_fastlog as fastlog;
 pub use raftlog_jobs::dual;
 #[doc(hidden)]
 pub use raftlog_jobs::{
-    archive, change, compact, decode, deleted_files, gate, keys, node, runbook,
+    archive, change, compact, decode, deleted_files, discard, gate, keys, node, runbook,
 };
 #[doc(no_inline)]
 pub use raftlog_jobs::{

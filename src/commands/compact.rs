@@ -19,7 +19,7 @@ use crate::model::change::Losses;
 use crate::node::NodeState;
 use crate::store::servers::original_of;
 use crate::store::servers::space::Segments;
-use crate::store::{Format, Level, OpenStore, Recognised, StoreFile, with_suffix};
+use crate::store::{Format, Level, OpenStore, Recognised, StoreFile};
 use crate::ui::changing::InPlace;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -34,7 +34,6 @@ use crate::ui::shared_flags::{self, Shared};
 use crate::ui::step::Step;
 
 /// `--in-place` keeps the old file under its name with this suffix.
-const OLD_SUFFIX: &str = ".old";
 const USE_REDB: &str = "use redb's own compact() in the application that uses the file";
 
 #[derive(Debug, Args)]
@@ -196,10 +195,8 @@ fn replace_in_place(
     let store = &opened.description.store;
     let store = compact::resolve_link(session.fs.as_ref(), store)
         .map_err(session.io_failure("resolve", store))?;
-    let old = with_suffix(&store, OLD_SUFFIX);
-    if session.fs.symlink_metadata(&old).is_ok() {
-        return Err(name_taken(session, opened, &old));
-    }
+    let old = compact::place_of_old_file(session.fs.as_ref(), &store)
+        .map_err(|taken| name_taken(session, opened, &taken))?;
     let log = node.scratch()?;
     let plan = copy(job, original, Destination { place: &store, ..Destination::of(&log) }, answer)?;
     if let Some(planned) = answer.result.as_mut()
@@ -218,7 +215,7 @@ fn replace_in_place(
     let change_for = |node: &InPlace<'_>, log: &Path| -> Result<Change> {
         let mut installation = Installation::of(log);
         installation.at = Some(opened.description.store.clone());
-        Ok(Change::compaction(node.change_for(&installation)?, OLD_SUFFIX))
+        Ok(Change::compaction(node.change_for(&installation)?, compact::OLD_SUFFIX))
     };
     let change = change_for(&node, &log)?;
     // Scripts expect the exit code of the copy, whatever else `verify` finds in the node afterwards.

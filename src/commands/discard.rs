@@ -5,13 +5,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use crate::change::{Discarded, Node};
+use crate::discard::{Error, Outcome, Request};
 use crate::gate::{self, Gate};
 use crate::live;
 use crate::model::GroupId;
 use crate::model::change::Losses;
 use crate::node::describe_groups;
-use crate::store::Recognised;
-use crate::store::open::{kept_beside, kept_log};
 use crate::ui::changing::{failure, refusal, step_to_accept};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LossArgs, StoreArgs};
@@ -51,23 +50,26 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
     session.run("discard", |answer| {
         answer.sources = Sources::One(source_at(path));
         let node = session.node(path)?;
+        let gate = Gate {
+            fs: &session.fs,
+            clock: &session.clock,
+            open: &session.open_options(),
+            path,
+            allowed: arguments.loss.allowed(),
+            dry_run: *dry_run,
+        };
+        let live = live::Options::new(session.scratch_dir());
+        let request = Request { gate, move_to: to.as_deref(), live };
         if arguments.unfinished_snapshots {
-            return discard_snapshots(session, arguments, &node, answer);
+            return discard_snapshots(session, arguments, &request, &node, answer);
         }
-        let (beside, unproven) = old_logs_beside(session, &node, to.is_some());
-        let has_old_files = !node.kept_changes().is_empty() || !beside.is_empty();
-        let mut removed = Vec::new();
-        if to.is_none() && has_old_files && node.unfinished().is_none() {
-            removed = check_deletion(session, arguments, &node)?;
-        }
-        let discarded = node.discard(&beside, to.as_deref(), *dry_run, &mut session.watch());
-        let mut discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
+        let outcome = request.old_files(&node, &mut session.watch());
+        let Outcome { discarded, removed_groups, unproven_logs } =
+            outcome.map_err(|error| failure_of(error, arguments, &session.context(path)))?;
         answer.text = text(arguments, &discarded, session.out);
-        if !removed.is_empty() && discarded.kept.is_empty() {
-            let note = format!("the node no longer has {}", describe_groups(&removed));
+        if !removed_groups.is_empty() {
+            let note = format!("the node no longer has {}", describe_groups(&removed_groups));
             answer.text += &detail("removed", &note);
-            let names = removed.iter().filter_map(GroupId::name);
-            discarded.removed_groups = names.map(str::to_owned).collect();
         }
         answer.is_plan = *dry_run;
         session.warn_of_links(&discarded.behind_links, answer);
@@ -88,7 +90,7 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
             session.fs.metadata(log).is_ok()
                 && !imported.iter().any(|it| Path::new(&it.path).file_name() == log.file_name())
         };
-        if !dry_run && let Some(log) = unproven.iter().find(is_unexplained) {
+        if !dry_run && let Some(log) = unproven_logs.iter().find(is_unexplained) {
             let say = format!(
                 "raftlog cannot confirm that the node no longer needs {}, so that log can only be \
                  moved, not deleted",
@@ -123,15 +125,12 @@ fn steps_for_linked_files(context: &Context) -> [Step; 2] {
 fn discard_snapshots(
     session: &Session,
     arguments @ Discard { node: path, to, dry_run, .. }: &Discard,
+    request: &Request<'_>,
     node: &Node,
     answer: &mut Answer<Discarded>,
 ) -> Result<()> {
-    if to.is_none() && node.unfinished().is_none() && !node.unfinished_snapshots().0.is_empty() {
-        check_deletion(session, arguments, node)?;
-    }
-    let watch = &mut session.watch();
-    let done = node.discard_unfinished_snapshots(&session.clock, to.as_deref(), *dry_run, watch);
-    let done = done.map_err(|error| failure(error, &session.context(path)))?;
+    let done = request.unfinished_snapshots(node, &mut session.watch());
+    let done = done.map_err(|error| failure_of(error, arguments, &session.context(path)))?;
     let count =
         words::count(done.snapshots.len() as u64, "unfinished snapshot", "unfinished snapshots");
     let files = format!("{count}, {}", words::size(done.bytes));
@@ -155,23 +154,13 @@ fn discard_snapshots(
     Ok(())
 }
 
-/// Returns the groups that the application has removed.
-fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result<Vec<GroupId>> {
-    let (path, allowed, dry_run) = (&arguments.node, arguments.loss.allowed(), arguments.dry_run);
-    let open = &session.open_options();
-    let gate = Gate { fs: &session.fs, clock: &session.clock, open, path, allowed, dry_run };
-    let (changes, flag) = if arguments.unfinished_snapshots {
-        (&[][..], " --unfinished-snapshots")
-    } else {
-        (node.changes(), "")
+fn failure_of(error: Error, arguments: &Discard, context: &Context) -> Box<Failure> {
+    let error = match error {
+        Error::Refused(refusal) => refusal,
+        Error::Failed(error) => return failure(error, context),
     };
-    let live = live::Options::new(session.scratch_dir());
-    let error = match gate.check_deletion(node, changes, &live, &mut session.watch()) {
-        Ok(removed) => return Ok(removed),
-        Err(error) => error,
-    };
-    let context = session.context(path);
-    let message = format!("{}: {error}; nothing was deleted", words::path(path));
+    let flag = if arguments.unfinished_snapshots { " --unfinished-snapshots" } else { "" };
+    let message = format!("{}: {error}; nothing was deleted", words::path(&arguments.node));
     let elsewhere = Step::both(
         "to move the files out of the data directory instead",
         format!(
@@ -180,7 +169,7 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
             new_path("old-logs".as_ref(), "")
         ),
     );
-    Err(match error {
+    match error {
         gate::Error::Damaged | gate::Error::NoStateMachine | gate::Error::OnlyCopy(_) => {
             Failure::new(Kind::Refused, message)
                 .hints([Step::both("to see what is wrong", context.on_path("verify")), elsewhere])
@@ -198,20 +187,22 @@ fn check_deletion(session: &Session, arguments: &Discard, node: &Node) -> Result
             Failure::new(Kind::Loss, message)
                 .hints([elsewhere, revert])
                 .hints(step_for_removed(&groups))
-                .hints([step_to_accept(Losses::ENTRIES, &context)])
+                .hints([step_to_accept(Losses::ENTRIES, context)])
         }
         gate::Error::OnlySnapshot { .. } => Failure::new(Kind::Loss, message).hints([
             Step::say("start the application, check that it has its data, and repeat this command after it has written further entries"),
             elsewhere,
-            step_to_accept(Losses::ENTRIES, &context),
+            step_to_accept(Losses::ENTRIES, context),
         ]),
         gate::Error::LaterWrites(script) => Failure::new(Kind::Loss, message).hints([
             later_writes::reminder(&script),
             elsewhere,
-            step_to_accept(Losses::ENTRIES, &context),
+            step_to_accept(Losses::ENTRIES, context),
         ]),
-        other => refusal(other, &context),
-    })
+        gate::Error::UnsavedWrites(_) => Failure::new(Kind::Loss, message)
+            .hints([elsewhere, step_to_accept(Losses::ENTRIES, context)]),
+        other => refusal(other, context),
+    }
 }
 
 fn step_for_removed(groups: &[GroupId]) -> Option<Step> {
@@ -221,23 +212,6 @@ fn step_for_removed(groups: &[GroupId]) -> Option<Step> {
              needs their old entries",
         )
     })
-}
-
-/// The old logs beside the node's log that are discarded, and those that stay. A log is deleted only if
-/// the log in use is known to continue it.
-fn old_logs_beside(session: &Session, node: &Node, is_moved: bool) -> (Vec<PathBuf>, Vec<PathBuf>) {
-    let is_found = |it: &&Recognised| !it.files.is_empty() && it.server_place.is_none();
-    let Some(log) = node.description().filter(is_found) else { return Default::default() };
-    let named = kept_beside(&session.fs, log);
-    if is_moved || named.is_empty() {
-        return (named, Vec::new());
-    }
-    let opened = session.open(&log.path, &session.open_options());
-    let findings = opened.map(|it| it.description.findings).unwrap_or_default();
-    let is_proven = |path: &PathBuf| {
-        findings.iter().filter_map(kept_log).any(|it| it.file_name() == path.file_name())
-    };
-    named.into_iter().partition(is_proven)
 }
 
 fn text(arguments: &Discard, discarded: &Discarded, paint: Paint) -> String {

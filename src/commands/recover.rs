@@ -13,17 +13,18 @@ use std::sync::LazyLock;
 use clap::Args;
 
 use crate::commands::compare::{self, Compare, node_called};
-use crate::compare::addresses::{self, Address, new_members};
+use crate::compare::addresses::Address;
 use crate::compare::nodes::Comparison;
-use crate::compare::recover::{self, Peers, Plan, Recovery, Refusal, Survivor};
-use crate::compare::summary::relocated;
+use crate::compare::recover::request::{Error, GivenNode, NodeFiles, Request};
+use crate::compare::recover::{self, Peers, Plan, Recovery, Refusal};
+use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Code, Finding, Server};
-use crate::node::NodeState;
+use crate::store::Owner;
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::servers::snapshots::undialable;
-use crate::store::servers::{Facts, UNKNOWN_PROGRAM, listed};
-use crate::store::{Level, Owner, Recognised};
+use crate::store::servers::{Facts, listed};
+use crate::ui::changing::step_to_accept;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LossArgs, one_of};
@@ -292,116 +293,93 @@ fn first_remedy(nodes: &[Given], comparison: Option<&Comparison>) -> Option<Advi
     })
 }
 
-/// Chooses the node to keep, and reads its identity from its files. With `--address`, also returns all
-/// members from now on.
+/// The nodes as the job takes them.
+fn for_job(nodes: &[Given]) -> Vec<GivenNode<'_>> {
+    let mut given = Vec::new();
+    for node in nodes {
+        let files = node.read.as_ref().ok().map(|stored| match stored {
+            Stored::Opened(opened) => NodeFiles::Opened(opened),
+            Stored::Summary(summary) => NodeFiles::Summary(summary),
+        });
+        let home = node.home.as_ref();
+        given.push(GivenNode {
+            name: &node.name,
+            files,
+            home: home.map(|home| home.path.as_path()),
+            place: home.map_or(node.name.display().to_string(), Home::words),
+        });
+    }
+    given
+}
+
 fn plan(
     session: &Session,
     arguments: &Recover,
     comparison: &Comparison,
     nodes: &[Given],
 ) -> Result<(Plan, Vec<Address>)> {
-    let refused = |why: Refusal| {
-        let steps = compare::steps_of(comparison.safe_start());
-        if matches!(why, Refusal::Doubtful { .. })
-            && arguments.address.is_empty()
-            && !steps.is_empty()
-        {
-            return Failure::new(Kind::Refused, why.to_string()).hints(steps);
-        }
-        if let Refusal::Prepared { path, told } = &why
-            && let Some(node) = node_called(nodes, path)
-            && writing::has_written_peers(session, node)
-        {
-            let message =
-                format!("{path} already has a peers.json, from `recover --write`: {told}");
-            let revert =
-                Step::both("to remove the file", location::command("revert", &node.name, ""));
-            return Failure::new(Kind::Refused, message)
-                .hint("to continue that recovery, start the node")
-                .hints([revert]);
-        }
-        let is_own = matches!(why, Refusal::Doubtful { .. }) && arguments.address.is_empty();
-        let advice = comparison.own_way.clone().filter(|_| is_own);
-        Box::new(Failure { advice, ..*refused(&why, arguments, nodes) })
-    };
     let member = arguments.member.as_deref();
-    let (verdict, best) = comparison.survivor(member, &arguments.address).map_err(refused)?;
-    let kept = node_called(nodes, &best.path).ok_or_else(|| refused(Refusal::NoLog))?;
-    let description = at_home(kept).ok_or_else(|| refused(Refusal::NoLog))?;
-    let mut node = match &kept.read {
-        Ok(Stored::Opened(opened)) => {
-            NodeState::read(opened.as_ref().into(), Level::Quick, None, None, &mut session.watch())
-                .map_err(|error| {
-                    errors::for_store(error, &session.context(&kept.name).of(&opened.description))
-                })?
-        }
-        Ok(Stored::Summary(summary)) => {
-            summary.node_state().map_err(|_| refused(Refusal::NoLog))?.0.clone()
-        }
-        Err(_) => return Err(refused(Refusal::NoLog)),
-    };
-    if node.server.is_none_or(|server| server == UNKNOWN_PROGRAM) {
-        node.server = arguments.server.or(node.server);
-    }
-    let place =
-        |node: &Given| node.home.as_ref().map_or(node.name.display().to_string(), Home::words);
-    let is_spread = nodes.iter().any(|node| node.home.is_some());
-    let others = nodes.iter().filter(|node| is_spread && node.name != kept.name);
-    let others: Vec<String> = others.map(place).collect();
-    let mut views: Vec<_> = comparison.outcome.cluster.nodes.iter().collect();
-    views.sort_by_key(|view| view.path != best.path);
-    let members = (!arguments.address.is_empty())
-        .then(|| new_members(verdict, &views, &node, member, &arguments.address));
-    let members = members.transpose().map_err(|error| match error {
-        addresses::Error::Refused(why) => refused(why),
-        shared => Failure::new(Kind::Refused, shared.to_string())
-            .hint("give each of them its own --address ID=HOST:PORT"),
-    })?;
-    let staying =
-        views.iter().skip(1).filter(|_| members.as_ref().is_some_and(|all| all.len() > 1));
-    let staying: Vec<Recognised> =
-        staying.filter_map(|view| at_home(node_called(nodes, &view.path)?)).collect();
-    // The steps keep only one node, which must be the one with the most entries.
-    if let Some((path, why, steps)) = comparison.chunks.iter().find(|(path, ..)| *path == best.path)
-    {
-        let flag = member.map_or(String::new(), |id| format!(" --member {}", quoted(id.as_ref())));
-        let as_member = |step: Step| Step { command: step.command.map(|it| it + &flag), ..step };
-        let steps = remedy::steps_of(steps, path.as_ref()).into_iter().map(as_member);
-        return Err(Failure::new(Kind::Refused, why.to_string()).hints(steps));
-    }
-    if let Some((_, why, _)) = comparison.chunks.first().filter(|_| !staying.is_empty()) {
-        let alone = format!(
-            "give only {} and its own --address. The other nodes then rejoin with empty data \
-             directories",
-            best.path
-        );
-        return Err(Failure::new(Kind::Refused, why.to_string()).hint(alone));
-    }
-    let survivor = Survivor {
-        members: members.as_deref(),
-        staying: &Vec::from_iter(&staying),
-        verdict,
-        view: best,
-        node: &node,
-        description: &description,
-        member,
-        place: &place(kept),
-        others: &others,
-    };
-    let plan = survivor.plan().map_err(refused)?;
-    Ok((plan, members.into_iter().flatten().map(|it| (it.id, it.address)).collect()))
+    let request = Request { member, addresses: &arguments.address, server: arguments.server };
+    let planned = request.plan(comparison, &for_job(nodes), &mut session.watch());
+    planned.map_err(|error| match error {
+        Error::Refused(why) => refused_plan(session, &why, arguments, comparison, nodes),
+        error => failure_of(error, member, session),
+    })
 }
 
-/// The store of a node, with the path that it has on its own machine.
-fn at_home(node: &Given) -> Option<Recognised> {
-    let mut description = match node.read.as_ref().ok()? {
-        Stored::Opened(opened) => opened.description.clone(),
-        Stored::Summary(summary) => return Some(summary.node_state().ok()?.1.clone()),
-    };
-    if let Some(home) = &node.home {
-        description.store = relocated(&description.store, &description.path, &home.path);
+fn refused_plan(
+    session: &Session,
+    why: &Refusal,
+    arguments: &Recover,
+    comparison: &Comparison,
+    nodes: &[Given],
+) -> Box<Failure> {
+    let is_doubt = matches!(why, Refusal::Doubtful { .. }) && arguments.address.is_empty();
+    let steps = compare::steps_of(comparison.safe_start());
+    if is_doubt && !steps.is_empty() {
+        return Failure::new(Kind::Refused, why.to_string()).hints(steps);
     }
-    Some(description)
+    if let Refusal::Prepared { path, told } = why
+        && let Some(node) = node_called(nodes, path)
+        && writing::has_written_peers(session, node)
+    {
+        let message = format!("{path} already has a peers.json, from `recover --write`: {told}");
+        let revert = Step::both("to remove the file", location::command("revert", &node.name, ""));
+        return Failure::new(Kind::Refused, message)
+            .hint("to continue that recovery, start the node")
+            .hints([revert]);
+    }
+    let mut failure = refused(why, arguments, nodes);
+    if is_doubt {
+        failure.advice.clone_from(&comparison.own_way);
+    }
+    failure
+}
+
+fn failure_of(error: Error, member: Option<&str>, session: &Session) -> Box<Failure> {
+    let refused = Failure::new(Kind::Refused, error.to_string());
+    let unchanged = format!("{error}; nothing was changed");
+    match error {
+        Error::Refused(_) => refused,
+        Error::SharedAddress(_) => refused.hint("give each of them its own --address ID=HOST:PORT"),
+        Error::KeptNodeCrashes { path, steps, .. } => {
+            let flag =
+                member.map_or(String::new(), |id| format!(" --member {}", quoted(id.as_ref())));
+            let as_member =
+                |step: Step| Step { command: step.command.map(|it| it + &flag), ..step };
+            refused.hints(remedy::steps_of(&steps, path.as_ref()).into_iter().map(as_member))
+        }
+        Error::OtherNodeCrashes { kept, .. } => refused.hint(format!(
+            "give only {kept} and its own --address. The other nodes then rejoin with empty data \
+             directories"
+        )),
+        Error::Unfit { .. } => Failure::new(Kind::Refused, unchanged),
+        Error::Consent => {
+            let accept = step_to_accept(Losses::ALL, &session.context(Path::new("")));
+            Failure::new(Kind::Loss, unchanged).hints([accept])
+        }
+        Error::Read(path, error) => errors::for_store(error, &session.context(&path)),
+    }
 }
 
 fn refused(why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> {

@@ -98,7 +98,7 @@ fn rewind(session: &Session, arguments: &Rewind, cut: Cut, out: Option<&Path>) -
     (request.live, request.scratch) = (session.live_options(), session.scratch_dir());
     let (node, TargetArgs { dry_run, yes }) = (&arguments.node, arguments.target_args);
     let target = out.map(|out| session.target(out, yes)).transpose()?;
-    // The job says what is wrong with a source that is missing.
+    // The job checks this too, but it knows no --wal-dir, and a dry run gives it no target.
     let sources = session.flags.wal_dir.iter().chain([node]).filter(|source| source.exists());
     for (source, target) in sources.flat_map(|source| Some(source).zip(target.as_ref())) {
         target

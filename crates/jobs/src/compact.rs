@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::model::Finding;
-use crate::store::{Format, Input, StoreFile};
+use crate::store::{Format, Input, StoreFile, with_suffix};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
 /// Why a log must not be compacted.
@@ -31,6 +31,18 @@ pub fn check_fit(opened: Input<'_>) -> Result<(), Unfit> {
         Some((name, _)) if opened.store.format() != Format::Redb => Err(Unfit::OtherContents(name)),
         _ => Ok(()),
     }
+}
+
+/// The suffix under which a compaction in place keeps the old file.
+pub const OLD_SUFFIX: &str = ".old";
+
+/// The path at which a compaction in place keeps the old file of `store`.
+///
+/// # Errors
+/// That path, if the old file of an earlier compaction is still there.
+pub fn place_of_old_file(fs: &dyn Fs, store: &Path) -> Result<PathBuf, PathBuf> {
+    let old = with_suffix(store, OLD_SUFFIX);
+    if fs.symlink_metadata(&old).is_ok() { Err(old) } else { Ok(old) }
 }
 
 /// That a log is worth compacting.

@@ -15,6 +15,8 @@ mod copy;
 pub mod decode;
 #[doc(hidden)]
 pub mod deleted_files;
+#[doc(hidden)]
+pub mod discard;
 pub mod dual;
 #[doc(hidden)]
 pub mod gate;

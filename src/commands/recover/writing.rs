@@ -3,19 +3,16 @@
 use std::path::PathBuf;
 
 use crate::change::{Change, Changed, Origin};
+use crate::commands::recover::{failure_of, for_job};
 use crate::compare::recover::Peers;
+use crate::compare::recover::request::copies_of_log;
 use crate::model::change::{Action, Losses};
-use crate::node::NodeState;
+use crate::store::OpenStore;
 use crate::store::journal::Status;
-use crate::store::servers::copy_reconfigured_log;
 use crate::store::servers::questions::{Means, RecoveryStep};
-use crate::store::{Level, OpenStore};
-use crate::ui::changing::step_to_accept;
-use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::nodes::{Given, Stored};
 use crate::ui::report::changed::{self, Place};
-use crate::ui::report::words;
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::vfs::parent_of;
@@ -67,38 +64,15 @@ pub(super) fn copy_log<R>(
     allowed: Losses,
     answer: &mut Answer<R>,
 ) -> Result<()> {
-    let refused = |node: &Given, why: &str| {
-        Failure::new(
-            Kind::Refused,
-            format!("{}: {why}; nothing was changed", words::path(&node.name)),
-        )
+    let given = for_job(nodes);
+    let Some((recovered, other_nodes)) = given.split_first().filter(|_| nodes.len() > 1) else {
+        let message = "--copy-log needs the recovered node, and then the other nodes";
+        return Err(Failure::new(Kind::Usage, message));
     };
-    let open = |node| {
-        on_disk(node).ok_or_else(|| refused(node, "this is not the directory of a readable node"))
-    };
-    let [first, others @ ..] = nodes else { return Ok(()) };
-    if others.is_empty() {
-        return Err(Failure::new(
-            Kind::Usage,
-            "--copy-log needs the recovered node, and then the other nodes",
-        ));
-    }
-    let source = open(first)?;
-    let state = NodeState::read(source.into(), Level::Quick, None, None, &mut session.watch())
-        .map_err(|error| errors::for_store(error, &session.context(&first.name)))?;
-    let log = state.logs.first().ok_or_else(|| refused(first, "it has no log"))?;
-    let mut changes = Vec::new();
-    for node in others {
-        let actions = copy_reconfigured_log(log, &source.description, &open(node)?.description);
-        let change = Change::adoption_of_log(actions.map_err(|why| refused(node, why))?);
-
-        changes.push((node, change));
-    }
-    if Losses::ALL.beyond(allowed) != Losses::NONE {
-        let message = "the other nodes would lose their own entries and votes; nothing was changed";
-        let accept = step_to_accept(Losses::ALL, &session.context(&first.name));
-        return Err(Failure::new(Kind::Loss, message).hints([accept]));
-    }
+    let changes = copies_of_log(recovered, other_nodes, allowed, &mut session.watch())
+        .map_err(|error| failure_of(error, None, session))?;
+    let others = &nodes[1..];
+    let changes = Vec::from_iter(others.iter().zip(changes));
     for (node, done) in others.iter().zip(execute(session, "--copy-log", &changes)?) {
         let located = session.node(&node.name)?;
         let text = changed::text(&done, (&node.name, located.home()), Place::First, session.out);

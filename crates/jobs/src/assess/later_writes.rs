@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::assess::Request;
 use crate::change::Lease;
-use crate::change::later_writes::SCRIPT;
+use crate::change::later_writes::{SCRIPT, UNSAVED};
 use crate::event::Observer;
 use crate::keys::{self, Restored, Selection};
 use crate::model::{IoError, LogIndex};
@@ -61,6 +61,14 @@ impl Request {
             Err(error) => Some(LaterWrites::Unsaved(error.to_string())),
         };
         let _may_be_missing = lease.fs().remove(&script);
+        if saved.is_some() {
+            // `discard` must know that the old files have the only copy.
+            let mark = script.with_file_name(UNSAVED);
+            let fs = lease.fs();
+            let created = fs.open(&mark, OpenMode::CreateNew);
+            let synced = created.and_then(|_| fs.sync_dir(parent_of(&mark)));
+            synced.map_err(|error| IoError::new("create", &mark, error))?;
+        }
         Ok(saved)
     }
 

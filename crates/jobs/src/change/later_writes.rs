@@ -6,6 +6,8 @@ use crate::store::journal::Recorded;
 use crate::vfs::{Fs, parent_of};
 
 pub(crate) const SCRIPT: &str = "later-writes.sh";
+/// An empty file in the place of a script that could not be written.
+pub(crate) const UNSAVED: &str = "later-writes.unsaved";
 
 /// The script that `change` has saved.
 pub fn later_writes_script(fs: &dyn Fs, change: &Recorded) -> Option<PathBuf> {
@@ -17,4 +19,9 @@ pub fn later_writes_script(fs: &dyn Fs, change: &Recorded) -> Option<PathBuf> {
 pub(crate) fn has_run(fs: &dyn Fs, script: &Path) -> bool {
     let beside = fs.list(parent_of(script)).unwrap_or_default();
     beside.iter().any(|path| path.extension().is_some_and(|ending| ending == "complete"))
+}
+
+/// Whether `change` has left out intact writes that no script repeats.
+pub(crate) fn has_unsaved_writes(fs: &dyn Fs, change: &Recorded) -> bool {
+    change.journal.work_dirs.iter().any(|dir| fs.metadata(&dir.join(UNSAVED)).is_ok())
 }

@@ -1,6 +1,9 @@
 //! Plans the recovery of a cluster that has permanently lost a majority of its voters: which node
 //! is kept, which members its server starts with, and which entries are lost.
 
+#[doc(hidden)]
+pub mod request;
+
 use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;

@@ -132,6 +132,11 @@ pub enum Error {
         .0.display()
     )]
     LaterWrites(PathBuf),
+    #[error(
+        "change {0} could not save the writes after the damage in a script, so the old files may have \
+         their only copy"
+    )]
+    UnsavedWrites(u64),
 }
 
 /// Ends a message about these `groups`, if they have names.

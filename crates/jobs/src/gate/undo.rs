@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::change::later_writes::{has_run, later_writes_script};
+use crate::change::later_writes::{has_run, has_unsaved_writes, later_writes_script};
 use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_at, kept_bytes};
 use crate::event::Observer;
 use crate::gate::loss::{by_group, has_reliable_extent};
@@ -304,8 +304,8 @@ impl Gate<'_> {
     /// groups that only these files have, because the application has removed them.
     ///
     /// # Errors
-    /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy`, `NotContinued`, `OnlySnapshot` or
-    /// `LaterWrites`, or if a file cannot be read.
+    /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy`, `NotContinued`, `OnlySnapshot`,
+    /// `LaterWrites` or `UnsavedWrites`, or if a file cannot be read.
     pub fn check_deletion(
         &self,
         node: &Node,
@@ -395,12 +395,16 @@ impl Gate<'_> {
     fn require_later_writes(&self, node: &Node, changes: &[Recorded]) -> Result<(), Error> {
         let fs = self.fs.as_ref();
         for change in changes {
-            let is_in_effect = change.status == Status::Applied && node.undoing(change).is_none();
-            if is_in_effect
-                && let Some(script) = later_writes_script(fs, change)
+            if change.status != Status::Applied || node.undoing(change).is_some() {
+                continue;
+            }
+            if let Some(script) = later_writes_script(fs, change)
                 && !has_run(fs, &script)
             {
                 return Err(Error::LaterWrites(script));
+            }
+            if has_unsaved_writes(fs, change) {
+                return Err(Error::UnsavedWrites(change.number));
             }
         }
         Ok(())

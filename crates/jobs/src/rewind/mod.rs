@@ -155,6 +155,10 @@ impl Request {
         target: Target,
         observer: &mut dyn Observer,
     ) -> Result<Rewound, Error> {
+        // Opening a node that is missing gives the better error.
+        if fs.metadata(node).is_ok() {
+            target.refuse_overlap(node)?;
+        }
         self.rewind(fs, clock, node, Some((fs, target)), observer)
     }
 
