@@ -19,6 +19,12 @@ pub fn search_notes(streamed: &Streamed) -> String {
         let entries = words::count(streamed.timeless, "entry", "entries");
         text.push_str(&format!("note: left out {entries} without a time\n"));
     }
+    if streamed.has_unknown_kinds {
+        text.push_str(
+            "note: raftlog cannot read the kinds in this log, so --kind takes every entry for a \
+             command. Search the rows with --grep\n",
+        );
+    }
     if streamed.keyless > 0 {
         let commands = words::count(streamed.keyless, "command", "commands");
         text.push_str(&format!(

@@ -16,6 +16,7 @@ use crate::model::{
 use crate::store::ahead::Ahead;
 use crate::store::open::memberships;
 use crate::store::redb::has_known_terms;
+use crate::store::redb::was_read_without_kinds;
 use crate::store::servers::decoders::{Decoder, Trail};
 use crate::store::servers::{owner_of_keys, owner_of_requests};
 use crate::store::{HeadPiece, Located, Store};
@@ -43,6 +44,10 @@ pub fn show_entries(
     stream.store = Some(store);
     let mut ranges = Vec::new();
     for group in chosen_groups(store, options.group.as_ref())? {
+        if !options.kinds.is_empty() {
+            let state = store.state(&group).unwrap_or_default();
+            stream.streamed.has_unknown_kinds |= was_read_without_kinds(&state);
+        }
         if let Some(range) = shown_range(store, &group, options, &mut stream, observer)? {
             ranges.push((group, range));
         }

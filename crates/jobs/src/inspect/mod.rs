@@ -168,6 +168,8 @@ pub struct Streamed {
     pub torn: u64,
     /// Commands that the key filter skipped because their key is unknown.
     pub keyless: u64,
+    /// Whether entries were selected by kind in a log whose kinds raftlog cannot read.
+    pub has_unknown_kinds: bool,
     /// Entries that the time filter skipped because they have no append time.
     pub timeless: u64,
     /// The findings that were reported along with the entries or records.

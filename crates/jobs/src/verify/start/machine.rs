@@ -5,6 +5,7 @@ use super::known_server;
 use crate::model::remedy::{Advice, Loss, Procedure};
 use crate::store::servers::libraries::needs_free_bytes;
 use crate::store::servers::questions::Effect;
+use crate::store::servers::space::unfinished_snapshots;
 use crate::store::{Owner, Recognised};
 use crate::vfs::Fs;
 
@@ -52,7 +53,13 @@ pub(super) fn full_disk(fs: &dyn Fs, node: &Recognised) -> Option<Doubt> {
     if free >= needed {
         return None;
     }
-    let text = format!("free at least {} MiB on this disk", needed.div_ceil(1 << 20));
+    let mut text = format!("free at least {} MiB on this disk", needed.div_ceil(1 << 20));
+    if let Some(unfinished) = unfinished_snapshots(fs, node).first() {
+        text += &format!(
+            ". The server never finished {}, which `raftlog discard --unfinished-snapshots` deletes",
+            unfinished.display()
+        );
+    }
     let remedy = Procedure::sentence("make-room", Loss::Nothing, &text).local().into();
     Some(Doubt {
         advice: Some(Advice::usual(remedy, node.path.as_path().into())),

@@ -17,6 +17,7 @@ use crate::formats::redb::length::size_fault;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::TableRoles;
 use crate::formats::redb::survey::{ReadPage, survey};
+use crate::formats::redb::tables::read_tables;
 use raftlog_model::{Code, FaultKind, Finding, Severity};
 
 pub struct ChosenCommit {
@@ -156,12 +157,24 @@ pub fn choose_commit(header: &Header, pages: &Pages) -> Result<ChosenCommit, Sto
     let close_status = match header.recovery_required() {
         true => format!(
             "not closed properly: it is open elsewhere, was copied while open, or its process \
-             crashed; read as of transaction {}",
-            commit.transaction
+             crashed; read as of transaction {}. {}",
+            commit.transaction,
+            next_start(pages, header, &commit)
         ),
         false => format!("closed at transaction {}", commit.transaction),
     };
     Ok(ChosenCommit { commit, faults, newer, close_status })
+}
+
+/// What redb does when it opens a file that was not closed. A commit with quick repair has two phases, and
+/// saves the state of the allocator.
+fn next_start(pages: &Pages, header: &Header, commit: &Slot) -> &'static str {
+    let (tables, _faults) = read_tables(pages, commit.system).unwrap_or_default();
+    if header.is_two_phase() && tables.iter().any(|table| table.name == "allocator_state") {
+        "After a crash, redb's quick repair need not read the whole file"
+    } else {
+        "After a crash, redb reads the whole file at its next start"
+    }
 }
 
 fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Finding {

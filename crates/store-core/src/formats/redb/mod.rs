@@ -67,6 +67,9 @@ pub(crate) use stable::StateRecord;
 #[doc(hidden)]
 pub use stable::{interpret, record_fault};
 #[doc(hidden)]
-pub use unread::{has_known_terms, has_unknown_vote, places_of_vote, was_read_without_terms};
+pub use unread::{
+    has_known_terms, has_unknown_vote, places_of_vote, was_read_without_kinds,
+    was_read_without_terms,
+};
 pub use write::RedbSink;
 pub(crate) use write::{RedbDirectorySink, refuse_group};

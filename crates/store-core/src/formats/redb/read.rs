@@ -32,9 +32,9 @@ use crate::formats::redb::scan;
 use crate::formats::redb::schema::{AssignedTables, TableRoles};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::{Log, state_of};
-use crate::formats::redb::survey::{ReadPage, survey};
-use crate::formats::redb::tables::Table;
-use raftlog_model::{Finding, GroupId, IndexRange, LogState};
+use crate::formats::redb::survey::{ReadPage, SAVEPOINTS_TABLE, survey};
+use crate::formats::redb::tables::{Table, read_tables};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity};
 use raftlog_vfs::Held;
 
 /// The count of a check that says how many persistent savepoints a file has. Absent if it has none.
@@ -251,10 +251,27 @@ impl Store for RedbStore {
     fn space(&self) -> Result<Space, StoreError> {
         let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
         let found = survey(&self.pages, &self.commit, &self.roles, Level::Quick, keep_going)?;
-        let used = found.map_or(0, |found| found.allocated_bytes) + PAGE_BYTES;
+        let found = found.unwrap_or_default();
+        // While a savepoint exists, redb's own tables list every page that was replaced since.
+        let used = if found.savepoints > 0 { found.user_bytes } else { found.allocated_bytes };
+        let used = used + PAGE_BYTES;
         let file_bytes = self.pages.size_bytes();
         let free_bytes = Some(file_bytes.saturating_sub(used));
         Ok(Space { file_bytes, live_bytes: used.min(file_bytes), free_bytes })
+    }
+
+    fn space_findings(&self) -> Vec<Finding> {
+        let (tables, _faults) = read_tables(&self.pages, self.commit.system).unwrap_or_default();
+        let savepoints = tables.iter().find(|table| table.name == SAVEPOINTS_TABLE);
+        let count = savepoints.map_or(0, |table| table.definition.rows);
+        if count == 0 {
+            return Vec::new();
+        }
+        let found = format!(
+            "the file has persistent savepoints ({count}), so redb reuses no page, and the file grows \
+             until the application deletes them. A copy by `compact` may not have them"
+        );
+        vec![Finding::note(Code::WASTED_SPACE, found).as_severity(Severity::Info)]
     }
 
     fn encoding_doubt(&self) -> Option<String> {

@@ -21,6 +21,9 @@ const FAULTS_MAX: usize = if cfg!(test) { 1 } else { 1 << 16 };
 /// For a shorter table, a second thread is not worth its start.
 const HELPED_ROWS_MIN: u64 = 20_000;
 
+/// The table in which redb lists its persistent savepoints.
+pub const SAVEPOINTS_TABLE: &str = "persistent_savepoints";
+
 /// Result of checking a commit.
 #[derive(Default)]
 pub struct Survey {
@@ -35,6 +38,8 @@ pub struct Survey {
     /// Bytes in use in the sound pages.
     pub used_bytes: u64,
     pub allocated_bytes: u64,
+    /// The part of `allocated_bytes` that the application's tables take.
+    pub user_bytes: u64,
     pub tables: u64,
     /// How many of `tables` are multimap tables. Their contents are not checked.
     pub multimaps: u64,
@@ -123,6 +128,9 @@ impl Surveyor<'_> {
             for table in self.check_table_tree(root, is_system)? {
                 self.check_table(&table, is_system)?;
             }
+            if !is_system {
+                self.found.user_bytes = self.found.allocated_bytes;
+            }
         }
         let freed = commit.freed.map(|root| root.child);
         self.check_tree(freed, FREED_TREE, self.level, &Owner::internal("freed pages"), |_, _| ())
@@ -152,7 +160,7 @@ impl Surveyor<'_> {
     }
 
     fn check_table(&mut self, table: &Table, is_system: bool) -> Result<(), StoreError> {
-        if is_system && table.name == "persistent_savepoints" {
+        if is_system && table.name == SAVEPOINTS_TABLE {
             self.found.savepoints = table.definition.rows;
         }
         let count = if is_system { &mut self.found.system_tables } else { &mut self.found.tables };

@@ -29,6 +29,13 @@ pub fn places_of_vote(
     keys.chain(tables.map(|(name, _)| format!("table {}", name.escape_debug()))).collect()
 }
 
+/// Whether raftlog decodes no kind in the rows of a log, so that each entry counts as a command.
+pub fn was_read_without_kinds(state: &LogState) -> bool {
+    let undecoded = [ValueCodec::Raw, ValueCodec::JsonObject].map(ValueCodec::as_str);
+    state.schema.as_deref().is_some_and(|schema| undecoded.contains(&schema))
+        || RecordedLayout::of(state).is_some_and(|layout| layout.entry_codec().is_none())
+}
+
 /// Whether a log came from rows in which raftlog read no terms.
 pub fn was_read_without_terms(state: &LogState) -> bool {
     state.schema.as_deref() == Some(ValueCodec::Raw.as_str())
