@@ -373,3 +373,22 @@ fn a_conversion_does_what_it_foretold_and_changes_no_value() {
 fn an_unread_purge_mark_is_not_taken_for_an_absent_one() {
     check_each([66, 407, 85, 472, 243], |seed| assert_eq!(check(*seed).1, [""; 0]));
 }
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn records_in_unusual_places_are_read_or_asked_about() {
+    let cases = [
+        // An emptied log has its purge mark in a second table.
+        (7, Style::SeveralTables),
+        // That mark has a name that says nothing.
+        (124, Style::SeveralTables),
+        // The table of terms is empty.
+        (173, Style::TableOfTerms),
+        (63, Style::TableOfTerms),
+        // The term of a purge mark comes before the current term, and the rest has the length of a UUID.
+        (247, Style::EqualNumbers),
+    ];
+    for (seed, style) in cases {
+        assert_eq!(check_in_style(seed, style).1, [""; 0], "seed {seed}");
+    }
+}

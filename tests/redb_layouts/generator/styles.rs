@@ -81,7 +81,8 @@ impl Design {
             (Style::SeveralTables, _) => {
                 for record in &mut records {
                     let mut roles = record.places.iter().map(|(role, _)| *role);
-                    if !roles.any(|role| ["current_term", "vote"].contains(&role)) {
+                    let has_vote = roles.any(|role| ["current_term", "vote"].contains(&role));
+                    if !has_vote && record.home.is_none() {
                         record.home = Some(Home::Shared { table: "progress", key: Type::Str });
                     }
                 }

@@ -68,6 +68,12 @@ impl<'b> Part<'b> {
         !matches!(self.content, Content::True | Content::Other)
     }
 
+    /// Whether these are a few bytes without a known structure, as a log id is.
+    pub fn is_short_binary(&self) -> bool {
+        let Content::Bytes(bytes) = self.content else { return false };
+        bytes.len() <= SHORT_BYTES_MAX && !bytes.iter().all(|byte| (b' '..=b'~').contains(byte))
+    }
+
     /// Whether this is a member with a name, and a number.
     pub fn is_named_number(&self) -> bool {
         !self.path.is_empty() && matches!(self.content, Content::Number(_))

@@ -187,12 +187,16 @@ fn number_in(table: &Table, key: &[u8]) -> Option<u64> {
 }
 
 impl NumberedTable {
-    /// `None` unless the first and the last key of `table` are numbers, and no part of the log.
+    /// `None` if the first or the last key of `table` is no number, or is part of the log.
     fn read(
         file: &StateFile,
         table: &Table,
         is_of_log: &dyn Fn(&[u8]) -> bool,
     ) -> Result<Option<NumberedTable>, StoreError> {
+        // The table of an empty log is empty too, and then only its name can tell.
+        if table.definition.rows == 0 {
+            return Ok(Some(NumberedTable { name: table.name.clone(), first: 0, last: 0 }));
+        }
         let number = |key: Vec<u8>| if is_of_log(&key) { None } else { number_in(table, &key) };
         let Some(first) = first_key(file, table)?.and_then(number) else { return Ok(None) };
         let last = last_key(file, table)?.and_then(number);

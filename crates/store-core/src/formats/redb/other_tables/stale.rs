@@ -104,6 +104,8 @@ pub(crate) struct Change {
     commit: Option<u64>,
     /// Whether rows from before the conversion may still be beside the vote.
     has_old_rows: bool,
+    /// Whether the log was purged on redb, and raftlog has found no record of that.
+    lacks_mark: bool,
     /// `None` if any record may be left over.
     leftovers: Option<Leftovers>,
     /// The tables in which the layout has records of the log.
@@ -120,6 +122,7 @@ impl Change {
         let note = RedbNote::read(&state.note);
         let has_old_rows = note.left_with.is_some()
             || !note.is_of_new_log() && note.other_tables != Some(Whereabouts::SplitOff);
+        let lacks_mark = note.was_purged_without_mark();
         let RedbNote { left_with: left, left_terms, leftovers, .. } = note;
         let Position { purged: dropped, term: current, commit } = position;
         let now = ends_of(state, dropped)?;
@@ -140,6 +143,7 @@ impl Change {
             new_term,
             commit,
             has_old_rows,
+            lacks_mark,
             leftovers,
             record_tables,
         })
@@ -149,7 +153,8 @@ impl Change {
     pub(super) fn future(state: &LogState) -> Change {
         /// Further than any value that the file has today.
         const AHEAD: u64 = 1_000_003;
-        let RedbNote { left_with: left, left_terms, .. } = RedbNote::read(&state.note);
+        let note = RedbNote::read(&state.note);
+        let RedbNote { left_with: left, left_terms, .. } = note;
         let first = left.map_or(0, |(_, last)| last).saturating_add(AHEAD);
         let (now, left_term) = ((first, first), left_terms.map(|(term, _)| term));
         let (new_term, commit) = (Some(AHEAD), Some(first));
@@ -161,9 +166,15 @@ impl Change {
             new_term,
             commit,
             has_old_rows: true,
+            lacks_mark: note.was_purged_without_mark(),
             leftovers: None,
             record_tables: record_tables(state),
         }
+    }
+
+    /// Whether a purge mark that raftlog has not found would have had this `index`.
+    fn is_unmarked_start(&self, index: u64) -> bool {
+        self.lacks_mark && self.left.is_some_and(|(first, _)| index.saturating_add(1) == first)
     }
 
     fn is_purged(&self) -> bool {
@@ -187,7 +198,9 @@ impl Change {
     }
 
     pub(super) fn outdates_table(&self, table: &NumberedTable) -> bool {
-        self.has_new_last_entry && self.left.is_some_and(|old| table.may_be_derived(old))
+        self.has_new_last_entry
+            && self.has_old_rows
+            && table.may_be_derived(self.left.unwrap_or_default())
     }
 
     /// The numbers that described the log at the conversion, and no longer do.
@@ -278,6 +291,8 @@ impl Change {
                     number > 0 || self.left.is_some_and(|(_, last)| last == 0)
                 }
                 _ if number == 0 => false,
+                // The application stores no purge mark only if no row can be one.
+                _ if self.is_unmarked_start(number) && part.is_short_binary() => true,
                 Place::Data => names_position && (number >= TELLING_INDEX_MIN || has_old_term),
                 _ if names_position || number >= TELLING_INDEX_MIN => true,
                 // A log id, or a bare number.

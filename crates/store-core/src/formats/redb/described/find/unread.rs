@@ -189,17 +189,25 @@ pub fn unread_by(
         state.stable.keys().any(is_mark)
     };
     let awaits_mark = codec.is_of_openraft() && !states.iter().any(has_mark_key);
-    if !lacks_vote && !lacks_mark && !awaits_mark {
-        // A snapshot in the program's own encoding may have taken all entries.
-        let has_unread_snapshot = |state: &LogState| {
-            let is_snapshot = |key: &Vec<u8>| {
-                StateRecord::of(key, &assigned.layout.confs) == Some(StateRecord::Snapshot)
-            };
-            state.bounds.is_none()
-                && state.snapshot_id().is_none()
-                && state.stable.keys().any(is_snapshot)
+    let is_emptied = |state: &LogState| state.bounds.is_none() && state.covered_id().is_none();
+    // A snapshot in the program's own encoding may have taken all entries.
+    let has_unread_snapshot = |state: &LogState| {
+        let is_snapshot = |key: &Vec<u8>| {
+            StateRecord::of(key, &assigned.layout.confs) == Some(StateRecord::Snapshot)
         };
-        let may_hold_purge_mark = !codec.is_of_openraft() && states.iter().any(has_unread_snapshot);
+        state.bounds.is_none()
+            && state.snapshot_id().is_none()
+            && state.stable.keys().any(is_snapshot)
+    };
+    let has_lost_commits = states
+        .iter()
+        .any(|state| is_emptied(state) && state.hard.commit.is_some_and(|commit| commit.0 > 0));
+    if !lacks_vote && !lacks_mark && !awaits_mark {
+        let mut may_hold_purge_mark = false;
+        if !codec.is_of_openraft() {
+            may_hold_purge_mark = states.iter().any(has_unread_snapshot)
+                || has_lost_commits && has_mark_elsewhere(pages, tables, assigned)?;
+        }
         return Ok(Gaps {
             unread: Unread { may_hold_purge_mark, ..Unread::default() },
             ..Gaps::default()
@@ -267,6 +275,19 @@ pub fn unread_by(
             && (unread().any(|row| row.purge_mark() == Some(false))
                 || empty_purge_tables(tables).any(|table| !own.contains(&*table.name))),
     })
+}
+
+/// Whether a small table that belongs to no log has a row that is named for a purge mark.
+fn has_mark_elsewhere(
+    pages: &Pages,
+    tables: &[Table],
+    assigned: &AssignedTables,
+) -> Result<bool, StoreError> {
+    let own = BTreeSet::from_iter(assigned.tables().map(|table| &table.name));
+    let mut others = tables.to_vec();
+    others.retain(|table| table.definition.rows <= SMALL_TABLE_ROWS && !own.contains(&table.name));
+    let rows = gather(pages, &others)?;
+    Ok(rows.iter().any(|row| row.topic == Some(Topic::Purge) && !row.is_blank()))
 }
 
 /// Whether `row` is d-engine's record of the term that was read, without a vote in it. A conversion keeps

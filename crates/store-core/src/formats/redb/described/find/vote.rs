@@ -122,6 +122,20 @@ impl Claim {
         }
     }
 
+    /// In a purged log, an optional term and some raw bytes may also be the purge mark, and then the rest of
+    /// a larger record.
+    fn doubting_optional_id(self, context: Context) -> Claim {
+        let is_purged = context.bounds.is_none_or(|bounds| bounds.first().0 > 1);
+        let has_optional_term = self
+            .fields
+            .iter()
+            .any(|(role, field)| *role == Role::CurrentTerm && field.steps.contains(&Step::Some));
+        if is_purged && has_optional_term && matches!(self.vote, Some(Value::Bytes(_))) {
+            return self.doubted("the record may also begin with the id of a purged entry");
+        }
+        self
+    }
+
     /// Makes the term that of the vote, because another record has the current one.
     fn beside_current_term(mut self) -> Claim {
         let terms = self.fields.iter_mut().filter(|(role, _)| *role == Role::CurrentTerm);
@@ -156,6 +170,7 @@ impl Votes {
 
     pub fn find(rows: &[&Small<'_>], context: Context) -> Votes {
         let Some((at, claim)) = current_term(rows, context) else { return Votes::default() };
+        let claim = claim.doubting_optional_id(context);
         let rows = || rows.iter().copied().enumerate();
         let mut votes = Votes { claims: vec![(at, claim.clone())], ..Votes::default() };
         if claim.vote.is_none() {
