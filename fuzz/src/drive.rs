@@ -296,8 +296,12 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     }
     let is_complete =
         matches!(repair.wholeness(), repair::Wholeness::Whole | repair::Wholeness::Noted);
-    // If a checksum proves a correction, the log may really be empty.
-    if unreadable && is_complete && repair.entries == 0 && repair.mended.is_empty() {
+    // A log may really be empty: if a checksum proves a correction, or if the checksums of redb lead to
+    // empty tables, and no page has an entry. A commit index beyond such a log is `repaired-unsound`.
+    let is_proven_by_redb =
+        repair.format == Format::Redb.as_str() && repair.unchecked == 0 && repair.unproven == 0;
+    let may_be_empty = is_proven_by_redb || !repair.mended.is_empty();
+    if unreadable && is_complete && repair.entries == 0 && !may_be_empty {
         fail("property repair-whole-of-nothing", String::new());
     }
     // `told` holds the `--redb-` flags that `repair` reports. They are needed to open a repaired

@@ -6,9 +6,12 @@ use std::sync::Arc;
 
 use crate::migrate::Options;
 use crate::model::{GroupId, LogState};
+use crate::store::Format;
+use crate::store::codec::ValueCodec;
 use crate::store::open::{
     OpenStore, create_sink, refuse_group, target_notes, target_profile, target_room,
 };
+use crate::store::redb::schemas;
 use crate::store::target::Target;
 use crate::store::{
     LogSink, OpenOptions, Profile, RedbSchema, SpaceEstimator, Store, StoreError, unwatched,
@@ -98,7 +101,20 @@ impl TargetMaker for RealTargets<'_> {
         let files = options.sink.redb_files.as_ref();
         let file_pattern = files.map(|files| files.pattern());
         let redb = RedbSchema { file_pattern, ..options.sink.redb.clone() };
-        let open_options = OpenOptions { alone: true, redb, ..OpenOptions::default() };
-        Ok(OpenStore::open(self.fs, self.clock, partial, &open_options, &mut unwatched)?.store)
+        let open = |redb| {
+            let open_options = OpenOptions { alone: true, redb, ..OpenOptions::default() };
+            OpenStore::open(self.fs, self.clock, partial, &open_options, &mut unwatched)
+        };
+        let store = open(redb.clone())?.store;
+        // If hashicorp/raft's keys are incomplete, the search prefers a layout that names the same rows otherwise.
+        let written = self.profile(options, partial)?.schema;
+        let is_of_hashicorp =
+            schemas::named(written).is_some_and(|it| it.codec == ValueCodec::RaftLog);
+        if options.to == Format::Redb && is_of_hashicorp && store.profile().schema != written {
+            drop(store);
+            let schema = Some(written.to_owned());
+            return Ok(open(RedbSchema { schema, ..redb })?.store);
+        }
+        Ok(store)
     }
 }

@@ -282,7 +282,9 @@ fn find_unreached(
     // damaged, so the newest commit no longer reaches them.
     salvaged.from_orphans = count_entries(&unreached);
     if let Some((commit, logs)) = previous_log {
-        let (runs, begin) = runs_of_log(&commit.pages, logs)?;
+        let (mut runs, begin) = runs_of_log(&commit.pages, logs)?;
+        // The copy reads each leaf without this commit, whose meta page may allow pages beyond the file.
+        runs.retain(|run| matches!(read_leaf(all_pages, run.leaf), Ok(Some(_)) | Err(_)));
         let terms_may_fall = false;
         let older = recovered.add_from_previous_commit(runs, Some(begin), terms_may_fall);
         salvaged.from_commit_before = count_entries(&older);
