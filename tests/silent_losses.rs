@@ -1,5 +1,7 @@
 //! A command whose result would lose data does not exit with 0.
 
+use std::fs;
+
 use raftlog::fastlog::{Batch, FastLog, Options};
 use raftlog::model::{ByteOrder, StableValue};
 use serde_json::json;
@@ -112,4 +114,112 @@ fn a_number_under_a_key_of_its_own_goes_to_redb_with_its_bytes() {
     log.close().unwrap();
     case.out("rollback node");
     case.says("inspect node --state", 0, &["CurrentTerM", "0707070707070707"]);
+}
+
+#[test]
+fn a_page_that_only_an_older_commit_allows_does_not_stop_a_repair() {
+    let case = Case::at("repair/fuzzed");
+    let report = case.json("repair page-beyond-file.db --out repaired.db");
+    assert!(report["result"]["entries"].as_u64() >= Some(16), "{report}");
+    assert!(case.path("repaired.db").exists());
+}
+
+#[test]
+fn a_log_without_the_usual_key_of_its_term_goes_to_redb() {
+    let case = Case::at("repair/fuzzed");
+    let accepted = "--allow-loss all --accept R102,R105,R106,R107,R108,R109,R113,R118";
+    let report = case.json(&format!("migrate renamed-term.fastlog new.redb --to redb {accepted}"));
+    assert!(case.path("new.redb").exists(), "{report}");
+}
+
+#[test]
+fn a_backup_without_the_keys_of_nomad_is_not_sound() {
+    let case = Case::at("boltdb/nomad-bolt");
+    fs::write(case.path("nomad-bolt/server/keystore/root.nks.json"), "{}").unwrap();
+    case.says("backup nomad-bolt/server/raft part.tar", 3, &["keystore"]);
+    case.out("backup nomad-bolt/server/raft declared.tar --alone");
+    case.out("backup nomad-bolt whole.tar");
+}
+
+#[test]
+fn a_rewind_through_the_library_does_not_write_into_its_node() {
+    use raftlog::rewind::{Cut, Request};
+    use raftlog::vfs::Fs;
+    use raftlog::vfs::os::{OsClock, OsFs};
+
+    let case = Case::at("boltdb/dkron-single");
+    let fs: std::sync::Arc<dyn Fs> = std::sync::Arc::new(OsFs);
+    let inside = case.path("dkron-single/raft/earlier");
+    let target = raftlog::store::target::Target::check(fs.clone(), &inside, false).unwrap();
+    let request = Request::new(Cut::Before(raftlog::model::LogIndex(600)));
+    let node = case.path("dkron-single");
+    let error = request.run(&fs, &OsClock, &node, target, &mut raftlog::event::Unobserved);
+    assert!(error.unwrap_err().to_string().contains("inside its source"));
+    assert!(!inside.exists());
+}
+
+/// Opens the sample store of an application with redb itself.
+fn sample_in_redb(case: &Case) -> redb::Database {
+    fs::copy(fixtures().join("rust-app/raft.redb"), case.path("old.redb")).unwrap();
+    case.out("migrate old.redb raft.redb --to redb --redb-format 3");
+    redb::Database::open(case.path("raft.redb")).unwrap()
+}
+
+#[test]
+fn a_persistent_savepoint_is_named() {
+    let case = Case::empty();
+    let database = sample_in_redb(&case);
+    let transaction = database.begin_write().unwrap();
+    transaction.persistent_savepoint().unwrap();
+    transaction.commit().unwrap();
+    drop(database);
+    case.says("inspect raft.redb", 0, &["persistent savepoints"]);
+    assert!(!case.out("inspect old.redb").contains("savepoint"));
+}
+
+#[test]
+fn a_file_that_was_not_closed_says_what_the_next_start_reads() {
+    for (is_quick, wanted) in [(true, "quick repair"), (false, "reads the whole file")] {
+        let case = Case::empty();
+        let database = sample_in_redb(&case);
+        let mut transaction = database.begin_write().unwrap();
+        transaction.set_quick_repair(is_quick);
+        transaction.commit().unwrap();
+        fs::copy(case.path("raft.redb"), case.path("crashed.redb")).unwrap();
+        let report = case.json("inspect crashed.redb").to_string();
+        assert!(report.contains(wanted), "{report}");
+    }
+}
+
+/// Writes 20 rows of an index, a term and a command into each of the `tables`.
+fn write_plain_logs(case: &Case, tables: &[&str]) {
+    let database = redb::Database::create(case.path("raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    for table in tables {
+        let mut log =
+            transaction.open_table(redb::TableDefinition::<u64, &[u8]>::new(table)).unwrap();
+        for index in 1..=20_u64 {
+            let row = [&index.to_le_bytes()[..], &1_u64.to_le_bytes(), b"set a key"].concat();
+            log.insert(index, &row[..]).unwrap();
+        }
+    }
+    transaction.commit().unwrap();
+}
+
+#[test]
+fn a_search_by_kind_admits_that_it_cannot_read_the_kinds() {
+    let case = Case::empty();
+    write_plain_logs(&case, &["log"]);
+    let said = case.attempt("raftlog dump raft.redb --kind noop").stderr;
+    assert!(String::from_utf8_lossy(&said).contains("cannot read the kinds"));
+    let decoded = fixtures().join("rust-app/raft.redb");
+    let said = case.run(0, &format!("raftlog dump '{}' --kind noop", decoded.display()));
+    assert!(!said.contains("cannot read the kinds"), "{said}");
+}
+
+#[test]
+fn a_long_list_of_unknown_files_counts_the_rest() {
+    let case = Case::empty();
+    case.run(0, "mkdir node; for number in $(seq 68); do echo text > node/file-$number; done");
+    case.says("inspect node", 10, &["48 more"]);
 }

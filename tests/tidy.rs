@@ -60,7 +60,7 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
             &["rewind", "verify"],
             &["gate", "keys"],
             &["assess", "in_place"],
-            &["plan"],
+            &["discard", "plan"],
         ],
     ),
     ("src", &[&["bench"], &["ui"], &["commands"]]),

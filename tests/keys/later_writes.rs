@@ -149,3 +149,14 @@ fn the_script_of_export_follows_the_same_rules() {
         assert_eq!(Run::of(&case, "RESTORE_UNCERTAIN=yes", "one.sh").changes, "");
     }
 }
+
+#[test]
+fn writes_that_no_script_could_take_keep_the_old_files() {
+    for case in repaired() {
+        // This is what a repair leaves if it cannot write the script.
+        case.remove(SCRIPT);
+        fs::write(case.path("n1/.raftlog/1/later-writes.unsaved"), "").unwrap();
+        case.says("discard n1", 12, &["only copy", "--move-to"]);
+        case.out("discard n1 --move-to old");
+    }
+}

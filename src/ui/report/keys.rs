@@ -254,7 +254,7 @@ impl Uncertainties {
             );
         }
         if !state.doubts.is_empty() {
-            text.push_str("UNCERTAIN  the history has a gap, so keys may be missing, outdated, or deleted since\n");
+            text.push_str("UNCERTAIN  the history is incomplete or damaged, so keys may be missing, outdated, or deleted since\n");
             let line = |why: &String| format!("  {}\n", words::escaped_except_backslashes(why));
             text.extend(state.doubts.iter().map(line));
         }

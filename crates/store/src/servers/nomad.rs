@@ -71,6 +71,8 @@ static FACTS: Facts = Facts {
             refuses_nonvoters: None,
         }),
         raft_state: &["server/raft/raft.db"],
+        // Before Nomad 1.9, only these keys decrypt the variables in the log.
+        always_needed: &["keystore"],
         task_folders: &["alloc", "alloc_mounts", "client", "host_volumes", "plugins"],
         replaced_log: Some((
             ".db.migrated",
