@@ -387,6 +387,10 @@ fn records_in_unusual_places_are_read_or_asked_about() {
         (63, Style::TableOfTerms),
         // The term of a purge mark comes before the current term, and the rest has the length of a UUID.
         (247, Style::EqualNumbers),
+        // A name and two numbers have that length.
+        (262, Style::EqualNumbers),
+        // A version byte looks like the tag of an `Option`.
+        (367, Style::EqualNumbers),
     ];
     for (seed, style) in cases {
         assert_eq!(check_in_style(seed, style).1, [""; 0], "seed {seed}");

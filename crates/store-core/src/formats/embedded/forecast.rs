@@ -59,7 +59,9 @@ impl Forecast {
         for (group, state) in &mut groups {
             record_departure(state, source, group)?;
         }
-        let Some(first) = groups.values().next() else { return Ok(Forecast::default()) };
+        let Some((first_group, first)) = groups.first_key_value() else {
+            return Ok(Forecast::default());
+        };
         let chosen = Vec::from_iter(groups.keys().cloned());
         let mut file = None;
         let mut other = OtherData::default();
@@ -70,7 +72,7 @@ impl Forecast {
         }
         let mut forecast = Forecast {
             declarations,
-            stranded_members: stranded_members(first, &other.rows),
+            stranded_members: stranded_members(first_group, first, &other.rows),
             purge_mark: shared_purge_mark(&groups),
             ..Forecast::default()
         };
@@ -149,8 +151,8 @@ fn shared_purge_mark(groups: &BTreeMap<GroupId, LogState>) -> Option<MarkExample
     marks.example()
 }
 
-/// Says where the file has a ConfState that would not reach the FastLog with the group of this state.
-fn stranded_members(stored: &LogState, other_rows: &[Row]) -> Option<String> {
+/// Says where the file has a ConfState that would not reach the FastLog with the `group` that has this state.
+fn stranded_members(group: &GroupId, stored: &LogState, other_rows: &[Row]) -> Option<String> {
     let (layout, mut state) = in_raft_rs(stored)?;
     let members = layout.key(&state, Record::Members);
     if state.stable.contains_key(&members) && is_log_key(stored, &members) {
@@ -175,9 +177,12 @@ fn stranded_members(stored: &LogState, other_rows: &[Row]) -> Option<String> {
             .stable
             .extend(row.value.as_ref().map(|value| (row.name(), StableValue::bytes(value))));
     }
-    let mut rows = state.stable.iter();
-    let (key, _) =
-        rows.find(|(key, value)| raft_rs::is_record(Record::Members, key, &value.bytes))?;
+    let is_members = |key: &[u8], value: &[u8]| {
+        // The name of a table may end with that of its group.
+        let name = String::from_utf8_lossy(key).replace(group.name().unwrap_or_default(), "");
+        raft_rs::is_record(Record::Members, name.as_bytes(), value)
+    };
+    let (key, _) = state.stable.iter().find(|(key, value)| is_members(key, &value.bytes))?;
     Some(format!(
         "the ConfState in \"{}\" would not reach the FastLog, so the node would have no voters",
         key.escape_ascii()

@@ -25,8 +25,8 @@ pub struct Row {
     pub key: Vec<u8>,
     /// `None` stands for a table without rows.
     pub value: Option<Vec<u8>>,
-    /// Whether the table has no other row.
-    pub is_alone: bool,
+    /// How many rows the table has.
+    pub table_rows: u64,
 }
 
 impl Row {
@@ -34,6 +34,16 @@ impl Row {
     pub fn name(&self) -> Vec<u8> {
         let slash: &[u8] = if self.key.is_empty() { b"" } else { b"/" };
         [self.table.as_bytes(), slash, &self.key].concat()
+    }
+
+    /// Whether these are one or two plain numbers in a table of a few rows, which looks like no state machine.
+    pub(super) fn is_lone_number(&self) -> bool {
+        const TABLE_ROWS_MAX: u64 = 4;
+        let is_number = |bytes: &[u8]| bytes.iter().filter(|byte| **byte == 0).count() >= 3;
+        let value = self.value.as_deref().unwrap_or_default();
+        self.table_rows <= TABLE_ROWS_MAX
+            && [8, 16].contains(&value.len())
+            && value.chunks(8).all(is_number)
     }
 
     pub(super) fn applied(&self, codec: ValueCodec) -> Option<Applied> {
@@ -96,7 +106,7 @@ pub(super) fn first_rows(
     let types = TableTypes::of(table);
     let key_type = types.key.parsed();
     let value_type = types.value.parsed();
-    let row = |key, value| Row { table: table.name.clone(), key, value, is_alone: count == 1 };
+    let row = |key, value| Row { table: table.name.clone(), key, value, table_rows: count };
     if count == 0 {
         return Ok(vec![row(Vec::new(), None)]);
     }

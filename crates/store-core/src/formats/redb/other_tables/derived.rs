@@ -59,6 +59,8 @@ impl OtherData {
         groups: &[GroupId],
     ) -> Result<OtherData, StoreError> {
         let mut data = OtherData::default();
+        let groups =
+            &BTreeSet::from_iter(groups.iter().filter_map(GroupId::name).map(str::as_bytes));
         if let Some(description) = RecordedLayout::of(state) {
             let sole_key = description.sole_key_of_vote();
             for table in &file.tables {
@@ -115,8 +117,22 @@ impl OtherData {
         let rows = first_rows(&file.pages, table, count, is_of_log)?;
         if is_small {
             self.rows.extend(rows.iter().cloned());
+            self.add_numbers_named_for_log(&rows);
         }
         Ok(rows)
+    }
+
+    /// A number such as `stats/log_bytes` is derived from the log wherever it is.
+    fn add_numbers_named_for_log(&mut self, rows: &[Row]) {
+        for row in rows.iter().filter(|row| row.is_lone_number()) {
+            let name = row.name();
+            if Words::of(&row.key).says_log()
+                && !is_independent_of_log(&name)
+                && let Some(value) = row.value.clone()
+            {
+                self.unknown.push(UnknownRecord { name, value });
+            }
+        }
     }
 
     fn add_rows_beside_vote(&mut self, file: &StateFile, table: &Table, rows: &[Row]) {
@@ -132,7 +148,12 @@ impl OtherData {
     }
 
     /// Where the vote has a table of its own, each table with the same keys is a record beside the vote.
-    fn add_table_like_vote(&mut self, rows: &[Row], vote: Option<&SoleKey>, groups: &[GroupId]) {
+    fn add_table_like_vote(
+        &mut self,
+        rows: &[Row],
+        vote: Option<&SoleKey>,
+        groups: &BTreeSet<&[u8]>,
+    ) {
         let has_same_keys = match (vote, rows) {
             (Some(SoleKey::Fixed(key)), [row]) => row.key == *key,
             (Some(SoleKey::Group), _) => mostly_name_groups(rows, groups),
@@ -152,9 +173,8 @@ impl OtherData {
     }
 }
 
-/// Whether most keys of `rows` are the names of `groups`. The others may be those of removed groups.
-fn mostly_name_groups(rows: &[Row], groups: &[GroupId]) -> bool {
-    let names = BTreeSet::from_iter(groups.iter().filter_map(GroupId::name).map(str::as_bytes));
+/// Whether most keys of `rows` are among the `names` of the groups. The others may be those of removed groups.
+fn mostly_name_groups(rows: &[Row], names: &BTreeSet<&[u8]>) -> bool {
     let names_group = |row: &&Row| {
         let number = <[u8; 8]>::try_from(&row.key[..]).map(u64::from_be_bytes);
         names.contains(&row.key[..])

@@ -22,6 +22,9 @@ const COMMIT_LAG_MAX: u64 = 32;
 /// A row with more members holds data.
 const PARTS_MAX: usize = 1024;
 
+/// The usual names for the data of a state machine, whose counters may equal any index.
+const DATA_TABLES: [&str; 7] = ["kv", "data", "store", "values", "counter", "counters", "app"];
+
 /// What makes raftlog update a row.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Fix {
@@ -64,8 +67,9 @@ pub(super) fn question_about_unknown(names: &[Vec<u8>]) -> Obstacle {
     let cause =
         format!("the {records} {} may describe the log, and would be outdated", shown.join(", "));
     let answer = format!(
-        "add {} if {subject} unrelated to the log. The FastLog build must keep derived data up to \
-         date as a stable key",
+        "add {} if {subject} unrelated to the log. Data that is derived from the log stays refused, unless \
+         the FastLog build keeps it up to date, in the state machine's file or as the stable key TABLE/KEY, \
+         or the application rolls back with `export_to`",
         flags.join(" ")
     );
     Obstacle { is_unknown_row: true, ..Obstacle::question(cause, &answer) }
@@ -250,13 +254,14 @@ impl Change {
         let place = match table.topic() {
             Some(Topic::Snapshot | Topic::Applied) => return false,
             _ if words::is_for_records(&row.table) || table.says_raft() => Place::Records,
+            None if row.is_lone_number() && !table.has(&DATA_TABLES) => Place::Numbers,
             _ => Place::Data,
         };
         let (has_name, parts) = (row.key.iter().any(u8::is_ascii_alphabetic), Part::of(value, []));
         let key = if has_name { &row.key[..] } else { b"" };
         let is_leftover = |number| self.is_leftover(&row.name(), value, number);
         // A table with one row may have the name of its record, unless a split has taken the other rows.
-        let is_named_by_table = row.is_alone && !self.record_tables.contains(&row.table);
+        let is_named_by_table = row.table_rows == 1 && !self.record_tables.contains(&row.table);
         (has_name || place == Place::Records) && self.outdates(place, key, &parts, &is_leftover)
             || is_named_by_table && self.outdates(place, row.table.as_bytes(), &parts, &is_leftover)
     }
@@ -276,6 +281,15 @@ impl Change {
         if is_node_id(key) {
             return false;
         }
+        // TiKV's `apply_state` has the purge mark beside the applied index.
+        let name = Words::of(key);
+        if name.topic() == Some(Topic::Applied) && name.has(&["state"]) && self.is_purged() {
+            let start = self.left.map_or(0, |(first, _)| first.saturating_sub(1));
+            let has_start = |part: &Part<'_>| part.is_short_binary() && part.holds(start);
+            return self.is_unmarked_start(start)
+                && parts.iter().any(has_start)
+                && is_leftover(start);
+        }
         let is_of_state_machine = |name: &[u8]| {
             matches!(Words::of(name).topic(), Some(Topic::Applied | Topic::Snapshot | Topic::Other))
         };
@@ -293,7 +307,10 @@ impl Change {
                 _ if number == 0 => false,
                 // The application stores no purge mark only if no row can be one.
                 _ if self.is_unmarked_start(number) && part.is_short_binary() => true,
-                Place::Data => names_position && (number >= TELLING_INDEX_MIN || has_old_term),
+                Place::Numbers if number > 2 => true,
+                Place::Data | Place::Numbers => {
+                    names_position && (number >= TELLING_INDEX_MIN || has_old_term)
+                }
                 _ if names_position || number >= TELLING_INDEX_MIN => true,
                 // A log id, or a bare number.
                 _ => {
@@ -340,12 +357,11 @@ impl Change {
     fn expected_under(&self, name: &[u8], place: Place, depth: usize) -> Option<Vec<u64>> {
         let (words, (first, last)) = (Words::of(name), self.now);
         let ends = vec![first, last, last.saturating_add(1)];
+        let is_data = matches!(place, Place::Data | Place::Numbers);
         let is_beside_log = place == Place::BesideLog && depth == 0;
         match words.topic() {
-            _ if words::end_named(name).is_some() && (place != Place::Data || depth == 0) => {
-                Some(ends)
-            }
-            _ if place == Place::Data && !(depth == 0 && words.is_only_of_raft()) => None,
+            _ if words::end_named(name).is_some() && (!is_data || depth == 0) => Some(ends),
+            _ if is_data && !(depth == 0 && words.is_only_of_raft()) => None,
             Some(Topic::Purge) if words.says_purged() || is_beside_log && may_name_mark(name) => {
                 self.is_purged().then(|| vec![first, first.saturating_sub(1)])
             }
@@ -379,5 +395,7 @@ enum Place {
     BesideLog,
     /// A table with a name such as `meta`.
     Records,
+    /// A table with nothing but a few numbers.
+    Numbers,
     Data,
 }

@@ -15,6 +15,7 @@ use crate::formats::redb::described::find::parts::{
 };
 use crate::formats::redb::described::find::vote::named::by_names;
 use crate::formats::redb::described::find::vote::shaped::by_shape;
+use crate::formats::redb::described::holds_number;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::records::value_words;
@@ -122,16 +123,31 @@ impl Claim {
         }
     }
 
-    /// In a purged log, an optional term and some raw bytes may also be the purge mark, and then the rest of
-    /// a larger record.
-    fn doubting_optional_id(self, context: Context) -> Claim {
+    /// Any 16 or 32 bytes pass for the id of a node, so they may also be other members of a larger record. A real
+    /// id is random, or is text throughout.
+    fn doubting_raw_id(self, context: Context) -> Claim {
+        /// Random bytes rarely have so many letters in a row.
+        const WORD_MIN: usize = 5;
+        /// A smaller index has one byte, which is in many ids.
+        const INDEX_MIN: u64 = 128;
+        let Some(Value::Bytes(id)) = &self.vote else { return self };
+        let field = |wanted| self.fields.iter().find(|(role, _)| *role == wanted).map(|(_, it)| it);
+        let last_step = field(Role::Vote).and_then(|vote| vote.steps.last());
+        let Some(Step::Plain(Form::Bytes(_)) | Step::Optional(Form::Bytes(_))) = last_step else {
+            return self;
+        };
+        let is_letter =
+            |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || *byte == b'-';
+        let has_word = id.windows(WORD_MIN).any(|run| run.iter().all(is_letter));
+        let is_text = id.iter().all(|byte| *byte == 0 || byte.is_ascii_graphic());
+        let last = context.bounds.map(|bounds| bounds.last().0);
+        let has_last_index = last.is_some_and(|last| last >= INDEX_MIN && holds_number(id, last));
         let is_purged = context.bounds.is_none_or(|bounds| bounds.first().0 > 1);
-        let has_optional_term = self
-            .fields
-            .iter()
-            .any(|(role, field)| *role == Role::CurrentTerm && field.steps.contains(&Step::Some));
-        if is_purged && has_optional_term && matches!(self.vote, Some(Value::Bytes(_))) {
-            return self.doubted("the record may also begin with the id of a purged entry");
+        // The record may begin with an optional purge mark.
+        let has_optional_term =
+            field(Role::CurrentTerm).is_some_and(|term| term.steps.contains(&Step::Some));
+        if (has_word && !is_text) || has_last_index || (is_purged && has_optional_term) {
+            return self.doubted("these bytes may also be several other values");
         }
         self
     }
@@ -170,7 +186,7 @@ impl Votes {
 
     pub fn find(rows: &[&Small<'_>], context: Context) -> Votes {
         let Some((at, claim)) = current_term(rows, context) else { return Votes::default() };
-        let claim = claim.doubting_optional_id(context);
+        let claim = claim.doubting_raw_id(context);
         let rows = || rows.iter().copied().enumerate();
         let mut votes = Votes { claims: vec![(at, claim.clone())], ..Votes::default() };
         if claim.vote.is_none() {

@@ -531,6 +531,18 @@ impl<'u> Update<'u> {
         record.fields.values().filter_map(fixed_number).any(|number| !shown.contains(&number))
     }
 
+    /// Whether the tag of an optional `field` may be a version byte, because the term begins with one too.
+    fn may_have_version_for_tag(&self, field: &Field, of: &Type) -> bool {
+        let begins_with_tag = |field: &Field| matches!(field.steps[..], [Step::Optional(_)]);
+        let is_declared = self.description.is_confirmed || self.description.is_corrected;
+        let mut terms = self.description.layout.fields(Role::CurrentTerm);
+        matches!(of, Type::Bytes(_))
+            && !is_declared
+            && field.none.is_none()
+            && begins_with_tag(field)
+            && terms.any(|(_, term)| begins_with_tag(term))
+    }
+
     /// The bytes of a record after the changes; `None` if its row goes away.
     fn written(
         &self,
@@ -568,7 +580,9 @@ impl<'u> Update<'u> {
         }
         let is_unshown_none = |(field, _, value): &(&Field, Role, &Value<'_>)| {
             let is_shown = old.is_some_and(|old| field.read(&of, old) == Some(Value::None));
-            **value == Value::None && !is_shown && !may_be_empty(record, field)
+            let is_known =
+                may_be_empty(record, field) && !self.may_have_version_for_tag(field, &of);
+            **value == Value::None && !is_shown && !is_known
         };
         if own.iter().any(is_unshown_none) {
             return Err(
