@@ -223,3 +223,24 @@ fn a_long_list_of_unknown_files_counts_the_rest() {
     case.run(0, "mkdir node; for number in $(seq 68); do echo text > node/file-$number; done");
     case.says("inspect node", 10, &["48 more"]);
 }
+
+#[test]
+fn an_old_log_of_another_cluster_is_not_discarded() {
+    let case = Case::at("boltdb/dkron-single");
+    let others = Case::at("boltdb/survivors");
+    let old = "dkron-single/raft/raft.db.old";
+    fs::copy(others.path("compare/other/raft/raft.db"), case.path(old)).unwrap();
+    case.run(0, &format!("touch -d 2001-01-01 {old}"));
+    case.attempt("raftlog discard dkron-single");
+    assert!(case.path(old).exists());
+}
+
+#[test]
+fn hints_work_for_an_alias_and_for_a_path_that_looks_like_a_flag() {
+    let case = Case::at("boltdb/dkron-single");
+    let report = case.json("migrate dkron-single new.db --to boltdb --raft-duration 1").to_string();
+    assert!(report.contains("new.db --to boltdb\""), "{report}");
+    case.run(0, "mv dkron-single ./-x");
+    let said = case.run(0, "raftlog backup --copy-to=copy --out=b.tar -- -x");
+    assert!(said.contains("--from-copy copy -- -x"), "{said}");
+}

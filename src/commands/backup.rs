@@ -349,11 +349,10 @@ fn make_copy(
         words::count(copied.result.files, "file", "files"),
         words::size(copied.result.bytes)
     );
-    let command = format!(
-        "{} --from-copy {}",
-        session.context(path).without(&["copy-to"]).command_line(),
-        quoted_path(copy)
-    );
+    let command = session
+        .context(path)
+        .without(&["copy-to"])
+        .rerun_with(&format!("--from-copy {}", quoted_path(copy)));
     answer.next.steps([Step::both(
         "check the copy and write the archive, which needs no stopped server, and then remove the copy",
         command,

@@ -59,7 +59,8 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
             dry_run: *dry_run,
         };
         let live = live::Options::new(session.scratch_dir());
-        let request = Request { gate, move_to: to.as_deref(), live };
+        let lock_timeout = session.flags.lock_timeout;
+        let request = Request { gate, move_to: to.as_deref(), live, lock_timeout };
         if arguments.unfinished_snapshots {
             return discard_snapshots(session, arguments, &request, &node, answer);
         }

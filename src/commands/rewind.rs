@@ -161,7 +161,9 @@ fn write_copy(
             }
         }
         Some(_) => answer.next.push(session.context(node).without_dry_run()),
-        None => answer.next.push(session.context(node).without_dry_run() + " --out NEW"),
+        None => {
+            answer.next.push(session.context(node).without(&["dry-run"]).rerun_with("--out NEW"))
+        }
     }
     if dry_run && !session.out.is_brief {
         let steps = remedy::steps_of(&rewound.copy_back, node);

@@ -91,9 +91,9 @@ fn parser() -> impl TypedValueParser<Value = Consent> {
 }
 
 impl LossArgs {
-    /// The flag that allows only this `loss`.
-    pub fn of_conversion(loss: LossName) -> LossArgs {
-        LossArgs { allow_loss: vec![Consent::Conversion(loss)] }
+    /// The flag that allows only the loss with this `name`.
+    pub fn named(name: &str) -> LossArgs {
+        LossArgs { allow_loss: Vec::from_iter(Consent::named(name)) }
     }
 
     /// What a change to a node may lose.

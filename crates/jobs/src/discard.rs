@@ -1,14 +1,16 @@
 //! Deletes or moves the old files that changes have kept. The gate judges every deletion.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::change::{self, Discarded, Node};
 use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::live;
 use crate::model::GroupId;
+use crate::node::watching;
 use crate::store::open::{kept_beside, kept_log};
-use crate::store::{OpenStore, unwatched};
+use crate::store::{OpenOptions, OpenStore};
 
 /// A `discard` as an operator asks for it.
 pub struct Request<'r> {
@@ -18,6 +20,8 @@ pub struct Request<'r> {
     pub move_to: Option<&'r Path>,
     /// How the node is read if its server is running.
     pub live: live::Options,
+    /// How long to wait for a log that must be compared with an old one.
+    pub lock_timeout: Duration,
 }
 
 /// What [`Request::old_files`] has done.
@@ -47,7 +51,7 @@ impl Request<'_> {
     /// # Errors
     /// See [`Error`].
     pub fn old_files(&self, node: &Node, observer: &mut dyn Observer) -> Result<Outcome, Error> {
-        let (beside, unproven_logs) = self.old_logs_beside(node);
+        let (beside, unproven_logs) = self.old_logs_beside(node, observer);
         let has_old_files = !node.kept_changes().is_empty() || !beside.is_empty();
         let mut removed_groups = Vec::new();
         if self.deletes_from(node) && has_old_files {
@@ -87,7 +91,11 @@ impl Request<'_> {
 
     /// The old logs beside the node's log that are discarded, and those that stay. A log is deleted only if
     /// the log in use is known to continue it.
-    fn old_logs_beside(&self, node: &Node) -> (Vec<PathBuf>, Vec<PathBuf>) {
+    fn old_logs_beside(
+        &self,
+        node: &Node,
+        observer: &mut dyn Observer,
+    ) -> (Vec<PathBuf>, Vec<PathBuf>) {
         let Gate { fs, clock, open, .. } = self.gate;
         let Some(log) = node.description() else { return Default::default() };
         if log.files.is_empty() || log.server_place.is_some() {
@@ -97,7 +105,9 @@ impl Request<'_> {
         if self.move_to.is_some() || named.is_empty() {
             return (named, Vec::new());
         }
-        let opened = OpenStore::open(fs, clock, &log.path, open, &mut unwatched);
+        let open = OpenOptions { lock_timeout: self.lock_timeout, ..open.clone() };
+        let opened =
+            watching(observer, |watch| OpenStore::open(fs, clock, &log.path, &open, watch));
         let findings = opened.map(|opened| opened.description.findings).unwrap_or_default();
         let is_proven = |path: &PathBuf| {
             findings.iter().filter_map(kept_log).any(|kept| kept.file_name() == path.file_name())

@@ -9,8 +9,8 @@ use std::iter::Peekable;
 
 use crate::api::{Store, StoreError};
 use crate::formats::embedded::{GroupLayout, entry_at, last_index};
-use crate::formats::redb::has_known_terms;
-use raftlog_model::{Entry, GroupId, IndexRange, LogId, LogIndex, LogState};
+use crate::formats::redb::has_known_terms_in;
+use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogId, LogIndex, LogState, Term};
 
 /// A group in one of two logs.
 #[derive(Clone, Copy)]
@@ -45,7 +45,7 @@ pub enum Fate {
     Empty,
     /// The same entry.
     Kept,
-    /// An entry of a later leader. Raft replaces only entries that were never committed.
+    /// An entry of a later leader of the same cluster. Raft replaces only entries that were never committed.
     Replaced,
     /// Nothing, because it has compacted its entries beyond that index.
     Compacted,
@@ -125,6 +125,10 @@ impl<'s> Side<'s> {
     pub(crate) fn is_further_than(self, other: Side<'_>) -> bool {
         last_index(self.state) > last_index(other.state)
             || has_later_term(self.state, other.state) == Some(true)
+    }
+
+    fn has_terms(self) -> bool {
+        has_known_terms_in(self.log, self.group, self.state)
     }
 
     fn has_compacted(self, index: LogIndex) -> bool {
@@ -223,17 +227,47 @@ impl<'s> Relation<'s> {
     fn fate_of(&self, last: &Entry) -> Fate {
         let Some(found) = self.other.entry(last.index) else {
             if self.other.has_compacted(last.index) {
-                return Fate::Compacted;
+                // No leader has given a snapshot to a node without a term.
+                let has_term = self.other.state.hard.term > Some(Term(0));
+                return if has_term { Fate::Compacted } else { Fate::Unproven };
             }
             let is_listed = self.other.state.bounds.is_some_and(|it| it.contains(last.index));
             return if is_listed { Fate::Unproven } else { Fate::Missing };
         };
         match self.compare(last, &found) {
             Match::Equal => Fate::Kept,
-            Match::OtherTerm if found.term > last.term => Fate::Replaced,
+            Match::OtherTerm if found.term > last.term => {
+                if self.shares_commands_before(last.index) {
+                    Fate::Replaced
+                } else {
+                    Fate::Unproven
+                }
+            }
             Match::OtherTerm | Match::OtherContents => Fate::Contradicted,
             Match::Unproven => Fate::Unproven,
         }
+    }
+
+    /// Whether both logs have one history up to a tail that ends at `last`. A cluster that was started empty
+    /// also reaches later terms, and can write the same first membership, but no same command.
+    fn shares_commands_before(&self, last: LogIndex) -> bool {
+        /// A leader stops long before it has so many uncommitted entries.
+        const TAIL_MAX: usize = 10_000;
+        let mut has_command = false;
+        for index in (0..=last.0).rev().take(TAIL_MAX).map(LogIndex) {
+            // A log without commands has nothing to lose.
+            let Some(entry) = self.own.entry(index) else { return !has_command };
+            if entry.kind != EntryKind::Command || entry.payload_bytes().is_empty() {
+                continue;
+            }
+            has_command = true;
+            match self.other.entry(index) {
+                Some(found) if self.compare(&entry, &found) == Match::Equal => return true,
+                Some(_) => {}
+                None => return false,
+            }
+        }
+        !has_command
     }
 
     /// Compares the entries at `index`. `None` unless both logs have a readable one.
@@ -278,9 +312,8 @@ impl<'s> Relation<'s> {
         if has_same_payload && own.term == other.term {
             return Match::Equal;
         }
-        let has_terms = *self
-            .has_terms
-            .get_or_init(|| has_known_terms(self.own.log) && has_known_terms(self.other.log));
+        let has_terms =
+            *self.has_terms.get_or_init(|| self.own.has_terms() && self.other.has_terms());
         if has_terms && own.term != other.term {
             Match::OtherTerm
         } else if has_same_payload {

@@ -55,7 +55,6 @@ pub fn copy(
     let Original { session, opened, .. } = original;
     let request = build_request(job, original, destination);
     refuse_unreadable_format(&request, original, job.target.as_deref())?;
-    other_tables::refuse_outdated(job, original)?;
     let copying = Copying { job, original, destination, request: &request };
 
     let target = session

@@ -225,6 +225,7 @@ fn check_flags(session: &Session, arguments: &Migrate, to: Format) -> Result<()>
     let Some((flag, _, format)) = wrong else { return Ok(()) };
     let message = format!("{flag} is only for targets of format {format}");
     let hint = format!("leave it out, or use --to {format}");
-    let again = context.without(&[flag.trim_start_matches('-')]).command_line();
+    let name = if flag == level_flag { "durability" } else { flag.trim_start_matches('-') };
+    let again = context.without(&[name]).command_line();
     Err(Failure::new(Kind::Usage, message).hint(hint).command(again))
 }

@@ -8,7 +8,6 @@ use crate::commands::migrate::table_names;
 use crate::migrate::{
     Error, LossName, OtherTables, OtherTablesHint, Plan, other_tables_hint, refuse_leftover_state,
 };
-use crate::store::open::outdated_conversion;
 use crate::store::target::Target;
 use crate::store::{Format, OpenStore, StoreError};
 use crate::ui::errors;
@@ -36,31 +35,6 @@ pub(super) fn new_file(session: &Session, job: &Job, path: &Path) -> Result<Targ
     refuse_leftover_state(session.fs.as_ref(), path)
         .map_err(|error| errors::for_store(error, &session.context(path)))?;
     session.target(path, job.replaces_partial)
-}
-
-/// Refuses to replace the state machine in a redb log with the copy that an earlier conversion has left.
-/// No consent helps, because the log has gone on without that copy.
-pub(super) fn refuse_outdated(job: &Job, original: &Original<'_>) -> Result<()> {
-    let Original { session, opened, .. } = original;
-    let Some(file) = &job.other_tables_from else { return Ok(()) };
-    if opened.store.format() != Format::Redb
-        || opened.store.other_contents().iter().all(|(_, rows)| *rows == 0)
-    {
-        return Ok(());
-    }
-    let Some(fastlog) = outdated_conversion(&session.fs, &session.clock, opened, file) else {
-        return Ok(());
-    };
-    let log = words::path(&opened.description.store);
-    let outdated = format!("{} and {}", words::path(&fastlog), words::path(file));
-    let message = format!(
-        "{log}: the node already runs on redb, and has written to this log since its conversion, so \
-         {outdated} are outdated; nothing was changed"
-    );
-    let hint = format!(
-        "no rollback is needed. Once the redb build runs with its data, move {outdated} out of the node"
-    );
-    Err(Failure::new(Kind::Refused, message).hint(hint))
 }
 
 /// The only hint for a `plan` in which `--other-tables-from` would replace the source's own tables. Those

@@ -114,8 +114,8 @@ impl Member<'_> {
             ..Migrate::default()
         };
         if let Some(loss) = to.allowed_loss {
-            flags.consent.loss = LossArgs::of_conversion(loss);
-            line.add_flag("allow-loss", loss.as_str());
+            flags.consent.loss = LossArgs::named(loss);
+            line.add_flag("allow-loss", loss);
         }
         if let Some(form) = to.time_form {
             line.add_flag("time-form", time_form_word(form));

@@ -31,8 +31,8 @@ pub enum LaterWrites {
 
 impl Request {
     /// Saves the writes of the node at `source` after the entry `kept`, for the next change of `lease`.
-    /// `None` if there is nothing that a script could repeat. A failure does not keep that change from
-    /// being made.
+    /// `None` if there is nothing that a script could repeat. If the script cannot be written, that is recorded
+    /// for `discard`, and the change can still be made.
     pub(crate) fn save_later_writes(
         &self,
         source: &Path,

@@ -15,10 +15,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
+use crate::migrate::RealTargets;
 use crate::migrate::comparison::{Verified, set_aside};
 use crate::migrate::publish::SplitFile;
 use crate::migrate::unread::refuse_doubts;
 use crate::migrate::{Error, Outcome, Plan, Source, Task, convert, rollback};
+use crate::store::Input;
+use crate::store::open::outdated_conversion;
 use crate::store::redb::other_tables::{
     Join, Keep, Progress, Split, StateFile, log_only, other_keys,
 };
@@ -44,6 +47,36 @@ pub(super) enum SecondFile<'p> {
 }
 
 impl<'p> OtherTables<'p> {
+    /// Refuses to replace the state machine in the redb log `opened` with the copy that an earlier conversion
+    /// has left. No consent helps, because the log has gone on without that copy.
+    pub(super) fn refuse_outdated(
+        &self,
+        targets: &RealTargets<'_>,
+        opened: Input<'_>,
+    ) -> Result<(), StoreError> {
+        let OtherTables::From(file, _) = self else { return Ok(()) };
+        if opened.store.format() != Format::Redb
+            || opened.store.other_contents().iter().all(|(_, rows)| *rows == 0)
+        {
+            return Ok(());
+        }
+        let Some(fastlog) = outdated_conversion(targets.fs, targets.clock, opened, file) else {
+            return Ok(());
+        };
+        let outdated = format!("{} and {}", fastlog.display(), file.display());
+        Err(StoreError::Refused {
+            path: opened.description.store.clone(),
+            what: format!(
+                "the node already runs on redb, and has written to this log since its conversion, so \
+                 {outdated} are outdated; nothing was changed"
+            ),
+            next_step: format!(
+                "no rollback is needed. Once the redb build runs with its data, move {outdated} out of the \
+                 node"
+            ),
+        })
+    }
+
     pub(super) fn open(
         self,
         fs: &dyn Fs,

@@ -207,6 +207,9 @@ impl Request {
             }
             .into());
         }
+        if let Some(other_tables) = &other_tables {
+            other_tables.refuse_outdated(targets, opened)?;
+        }
         let fs = targets.fs.as_ref();
         let node = NodeRollback::of(fs, self, opened, &target)?;
         let recorded = rollback::recorded_state(fs, self, opened);

@@ -5,7 +5,6 @@ mod wal;
 
 use std::path::Path;
 
-use crate::migrate::LossName;
 use crate::model::TimeForm;
 use crate::store::Format;
 use crate::store::open::app_files::usual_fastlog;
@@ -104,8 +103,8 @@ pub struct ServerLog {
     /// The setting that makes a server open this log. The script puts this text in single quotes,
     /// so it must not contain any.
     pub required_setting: &'static str,
-    /// What a conversion of another log to this one loses.
-    pub allowed_loss: Option<LossName>,
+    /// The name of what a conversion of another log to this one loses.
+    pub allowed_loss: Option<&'static str>,
     /// The encoding of append times that the server needs in this log. `None` keeps their encoding.
     pub time_form: Option<TimeForm>,
 }
@@ -128,7 +127,7 @@ impl ServerLog {
             ending: "raft-wal",
             path,
             required_setting: needs,
-            allowed_loss: Some(LossName::Hole),
+            allowed_loss: Some("hole"),
             time_form: KEEP_FORM,
         }
     }
@@ -253,7 +252,7 @@ const DKRON_FASTLOG_LOG: ServerLog = ServerLog {
     ending: "fastlog",
     path: "raft/raft.db",
     required_setting: "the --fast option",
-    allowed_loss: Some(LossName::AppendedAt),
+    allowed_loss: Some("appended-at"),
     time_form: KEEP_FORM,
 };
 

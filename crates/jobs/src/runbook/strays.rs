@@ -450,8 +450,6 @@ impl Difference {
         let mut difference = Difference::default();
         let mut has_common_index = false;
         let mut has_differed = false;
-        // A cluster that was started empty can write the same first membership, but no same command.
-        let mut shares_history = false;
         for pair in relation.pairs(Walk::Whole)? {
             match pair? {
                 Pair::Own(entry) => difference.own_commands += counted(&entry, own_start),
@@ -459,13 +457,12 @@ impl Difference {
                     difference.other_commands += counted(&entry, other_start);
                     has_differed |= has_common_index;
                 }
-                Pair::Both(entry, _, Match::Equal) => {
+                Pair::Both(_, _, Match::Equal) => {
                     // The log that lacks the earlier commands has compacted them.
                     if !has_common_index {
                         difference = Difference::default();
                     }
                     has_common_index = true;
-                    shares_history |= is_command(&entry);
                 }
                 Pair::Both(entry, others, _) => {
                     difference.own_commands += counted(&entry, own_start);
@@ -473,8 +470,7 @@ impl Difference {
                     if !has_differed {
                         let is_later = other_end.last.is_some_and(|last| entry.term > last.term);
                         // The tail is short, so a log that has not even reached its end has lost more.
-                        difference.is_tail_replaced =
-                            shares_history && is_later && other_end.fate == Fate::Replaced;
+                        difference.is_tail_replaced = is_later && other_end.fate == Fate::Replaced;
                     }
                     has_common_index = true;
                     has_differed = true;

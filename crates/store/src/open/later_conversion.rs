@@ -234,7 +234,7 @@ fn check_old_file(
 pub fn outdated_conversion(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
-    opened: &OpenStore,
+    opened: Input<'_>,
     file: &Path,
 ) -> Option<PathBuf> {
     let log = opened.description.store.as_path();
@@ -244,7 +244,7 @@ pub fn outdated_conversion(
         let files = Input::from(&other).app_files(fs.as_ref())?;
         let is_from_log = is_same_place(fs.as_ref(), files.old_log.as_deref()?, log)
             && is_same_place(fs.as_ref(), files.own_split_state()?, file);
-        let succession = Succession::of(opened.store.as_ref(), other.store.as_ref())?;
+        let succession = Succession::of(opened.store, other.store.as_ref())?;
         Some(is_from_log && succession == Succession::FastLogIsOutdated)
     };
     let findings = opened.description.findings.iter();

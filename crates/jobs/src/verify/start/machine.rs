@@ -55,10 +55,8 @@ pub(super) fn full_disk(fs: &dyn Fs, node: &Recognised) -> Option<Doubt> {
     }
     let mut text = format!("free at least {} MiB on this disk", needed.div_ceil(1 << 20));
     if let Some(unfinished) = unfinished_snapshots(fs, node).first() {
-        text += &format!(
-            ". The server never finished {}, which `raftlog discard --unfinished-snapshots` deletes",
-            unfinished.display()
-        );
+        text +=
+            &format!(". The server never finished {}, and will not read it", unfinished.display());
     }
     let remedy = Procedure::sentence("make-room", Loss::Nothing, &text).local().into();
     Some(Doubt {

@@ -67,6 +67,7 @@ pub(crate) use stable::StateRecord;
 #[doc(hidden)]
 pub use stable::{interpret, record_fault};
 #[doc(hidden)]
+pub(crate) use unread::has_known_terms_in;
 pub use unread::{
     has_known_terms, has_unknown_vote, places_of_vote, was_read_without_kinds,
     was_read_without_terms,

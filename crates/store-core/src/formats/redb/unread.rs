@@ -45,17 +45,23 @@ pub fn was_read_without_terms(state: &LogState) -> bool {
 /// Whether the terms of the entries in `store` are known. If not, each entry has a 0 in place of its
 /// term, which must be neither shown nor compared.
 pub fn has_known_terms(store: &dyn Store) -> bool {
-    let lacks_terms = |group: &GroupId| {
-        let state = store.state(group).ok().filter(was_read_without_terms)?;
-        let last = state.bounds?.last();
-        let found = store.heads(group, IndexRange::single(last)).ok()?.next()?.ok()?;
-        // An adapter gives its entries their terms, also if raftlog cannot read its codec.
-        Some(found.head.term.0 == 0 && last.0 > 1)
-    };
     if store.format() != Format::FastLog {
         return store.profile().holds.terms;
     }
-    store.groups().unwrap_or_default().first().and_then(lacks_terms) != Some(true)
+    let Some(group) = store.groups().unwrap_or_default().into_iter().next() else { return true };
+    has_known_terms_in(store, &group, &store.state(&group).unwrap_or_default())
+}
+
+/// [`has_known_terms`] for the `group` with this `state`.
+pub(crate) fn has_known_terms_in(store: &dyn Store, group: &GroupId, state: &LogState) -> bool {
+    if store.format() != Format::FastLog {
+        return store.profile().holds.terms;
+    }
+    let Some(bounds) = state.bounds.filter(|_| was_read_without_terms(state)) else { return true };
+    let last = bounds.last();
+    let head = store.heads(group, IndexRange::single(last)).ok().and_then(|mut it| it.next()?.ok());
+    // An adapter gives its entries their terms, also if raftlog cannot read its codec.
+    head.is_none_or(|found| found.head.term.0 > 0 || last.0 <= 1)
 }
 
 /// Whether a group of `store` with this `state` may have a term or a vote that `state` does not show.
