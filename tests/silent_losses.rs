@@ -34,6 +34,15 @@ fn a_backup_of_only_a_purged_log_is_not_sound() {
 }
 
 #[test]
+fn a_rotated_text_log_or_a_lock_does_not_pass_for_the_state() {
+    let case = Case::at("embedding/awkward-rollbacks");
+    case.run(0, "mkdir node; cp other-key/log.redb node; head -c 99 /dev/zero > node/sm.db");
+    case.run(0, "echo text | gzip > node/app.log.1.gz; touch node/LOCK");
+    case.says("backup node part.tgz --exclude sm.db", 3, &["cannot start"]);
+    case.out("backup node whole.tgz");
+}
+
+#[test]
 fn a_restore_takes_the_later_journal_away_from_its_database() {
     let case = Case::at("embedding/awkward-rollbacks");
     case.run(0, r"printf 'SQLite format 3\0old' > other-key/kv.db");
@@ -191,25 +200,26 @@ fn a_file_that_was_not_closed_says_what_the_next_start_reads() {
     }
 }
 
-/// Writes 20 rows of an index, a term and a command into each of the `tables`.
-fn write_plain_logs(case: &Case, tables: &[&str]) {
+/// Writes a log whose rows have an index, a term and a command.
+fn write_plain_log(case: &Case) {
     let database = redb::Database::create(case.path("raft.redb")).unwrap();
     let transaction = database.begin_write().unwrap();
-    for table in tables {
-        let mut log =
-            transaction.open_table(redb::TableDefinition::<u64, &[u8]>::new(table)).unwrap();
-        for index in 1..=20_u64 {
-            let row = [&index.to_le_bytes()[..], &1_u64.to_le_bytes(), b"set a key"].concat();
-            log.insert(index, &row[..]).unwrap();
-        }
+    let mut log = transaction.open_table(redb::TableDefinition::<u64, &[u8]>::new("log")).unwrap();
+    for index in 1..=20_u64 {
+        let row = [&index.to_le_bytes()[..], &3_u64.to_le_bytes(), b"set a key"].concat();
+        log.insert(index, &row[..]).unwrap();
     }
+    let mut meta = transaction.open_table(redb::TableDefinition::<&str, u64>::new("meta")).unwrap();
+    meta.insert("current_term", 3).unwrap();
+    meta.insert("voted_for", 2).unwrap();
+    drop((log, meta));
     transaction.commit().unwrap();
 }
 
 #[test]
 fn a_search_by_kind_admits_that_it_cannot_read_the_kinds() {
     let case = Case::empty();
-    write_plain_logs(&case, &["log"]);
+    write_plain_log(&case);
     let said = case.attempt("raftlog dump raft.redb --kind noop").stderr;
     assert!(String::from_utf8_lossy(&said).contains("cannot read the kinds"));
     let decoded = fixtures().join("rust-app/raft.redb");
@@ -231,7 +241,7 @@ fn an_old_log_of_another_cluster_is_not_discarded() {
     let old = "dkron-single/raft/raft.db.old";
     fs::copy(others.path("compare/other/raft/raft.db"), case.path(old)).unwrap();
     case.run(0, &format!("touch -d 2001-01-01 {old}"));
-    case.attempt("raftlog discard dkron-single");
+    case.says("discard dkron-single", 0, &["cannot confirm"]);
     assert!(case.path(old).exists());
 }
 

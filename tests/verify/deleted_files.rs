@@ -211,6 +211,29 @@ fn a_log_that_was_replaced_under_its_server_is_not_sound_and_is_not_changed() {
 }
 
 #[test]
+fn a_copy_in_the_place_of_renamed_files_is_not_sound() {
+    for renamed in ["node", "node/log.redb"] {
+        let case = application();
+        let process = Process::with(&case, "3<>node/log.redb");
+        case.run(0, &format!("mv {renamed} {renamed}.old; cp -a {renamed}.old {renamed}"));
+        case.says("backup --live --quiet node node.tar.gz", 3, &["was replaced"]);
+        case.says("verify --live node", 1, &["was replaced", ".old"]);
+        drop(process);
+        case.run(0, &format!("mv {renamed} aside; mv {renamed}.old {renamed}"));
+        case.out("verify node");
+    }
+}
+
+#[test]
+fn a_server_on_a_restored_copy_is_no_fault_of_the_original() {
+    let case = application();
+    case.run(0, "cp -a node node.restored; cp -a node node.old");
+    let _process = Process::with(&case, "3<>node.restored/log.redb");
+    case.out("verify node");
+    case.out("verify node.old");
+}
+
+#[test]
 fn a_file_that_took_the_place_of_the_log_is_kept() {
     let case = application();
     let _process = Process::with(&case, "3<>node/log.redb");

@@ -2,6 +2,8 @@
 //!
 //! Linux keeps such a file until its last descriptor is closed, so stopping the server destroys it.
 
+mod renamed;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -85,8 +87,12 @@ pub(crate) fn stores_in_use(fs: &dyn Fs, node: &Path, log: Option<&Path>) -> Vec
         return Vec::new();
     }
     let real_log = log.and_then(|log| fs.canonicalize(log).ok());
-    let Some(deleted) = DeletedFiles::of(node, real_log.as_deref()) else { return Vec::new() };
-    deleted.files.iter().filter(|file| file.is_store_in_use()).map(DeletedFile::finding).collect()
+    let mut findings = renamed::renamed_stores(node);
+    if let Some(deleted) = DeletedFiles::of(node, real_log.as_deref()) {
+        let in_use = deleted.files.iter().filter(|file| file.is_store_in_use());
+        findings.extend(in_use.map(DeletedFile::finding));
+    }
+    findings
 }
 
 /// All deleted files of a node that are still open.

@@ -53,7 +53,7 @@ pub use machine::{
     processors, reader_has_left,
 };
 #[doc(hidden)]
-pub use open_files::{DeletedDescriptor, deleted_descriptors};
+pub use open_files::{DeletedDescriptor, deleted_descriptors, written_files};
 #[doc(hidden)]
 pub use own_locks::OwnLocks;
 #[doc(hidden)]

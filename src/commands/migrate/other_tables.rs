@@ -11,7 +11,7 @@ use crate::migrate::{
 use crate::store::target::Target;
 use crate::store::{Format, OpenStore, StoreError};
 use crate::ui::errors;
-use crate::ui::failure::{Context, Failure, Kind, Result};
+use crate::ui::failure::{Context, Result};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::words;
 use crate::ui::session::Session;

@@ -20,9 +20,11 @@ use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log may lie in a directory with any number of other files.
 const NAMED_MAX: usize = 20;
-/// The endings of configuration files, keys and locks. They do not make the backup of a log complete.
-const SETTINGS: [&str; 12] =
-    ["toml", "yaml", "yml", "conf", "cfg", "ini", "env", "pem", "crt", "key", "pid", "lock"];
+/// The endings of configuration files, keys, locks and notes. They do not make the backup of a log complete.
+const SETTINGS: [&str; 14] = [
+    "toml", "yaml", "yml", "conf", "cfg", "ini", "env", "pem", "crt", "key", "pid", "lock", "txt",
+    "md",
+];
 
 /// What a backup has of an application's node.
 #[derive(
@@ -82,8 +84,10 @@ impl Scope {
                 resolved(fs, path).starts_with(&real_log)
             }
         };
-        let may_be_state =
-            |path: &Path| !is_of_log(path) && !is_setting(path) && may_hold_state(fs, path);
+        let is_empty = |path: &Path| fs.metadata(path).is_ok_and(|found| found.size_bytes == 0);
+        let may_be_state = |path: &Path| {
+            !is_of_log(path) && !is_setting(path) && !is_empty(path) && may_hold_state(fs, path)
+        };
         let has_other_files = list.files.iter().any(|file| may_be_state(&file.path));
         // The log's own file may be all that the node has.
         let has_all_tables = !log.store.other_contents().is_empty() && left_out.is_empty();

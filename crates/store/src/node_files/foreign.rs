@@ -62,6 +62,9 @@ pub fn may_be_written_since(fs: &dyn Fs, path: &Path, unix_ns: i128) -> bool {
     }
 }
 
+/// The endings that logrotate gives to old text logs.
+const COMPRESSED: [&str; 4] = ["gz", "xz", "zst", "bz2"];
+
 /// Whether `path` is a program's text log. RocksDB calls its write-ahead logs `*.log` too.
 pub fn is_text_log(fs: &dyn Fs, path: &Path) -> bool {
     let mut head = [0; 256];
@@ -69,10 +72,19 @@ pub fn is_text_log(fs: &dyn Fs, path: &Path) -> bool {
         let read = fs.open(path, OpenMode::Read).ok()?.read_at(0, &mut head).ok()?;
         Some(!head.iter().take(read).any(|byte| matches!(byte, 0..=6)))
     };
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    path.extension().is_some_and(|end| end == "log" || end == "out" || end == "err")
-        && stem.parse::<u64>().is_err()
-        && is_text() == Some(true)
+    let is_compressed = path.extension().is_some_and(|end| COMPRESSED.iter().any(|it| end == *it));
+    has_name_of_text_log(path) && (is_compressed || is_text() == Some(true))
+}
+
+/// Whether `path` is named like `app.log`, or like a rotated one such as `app.log.1.gz` or `app.log-20260131`.
+pub fn has_name_of_text_log(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let unpacked = name.rsplit_once('.').filter(|(_, ending)| COMPRESSED.contains(ending));
+    let name = unpacked.map_or(&*name, |(rest, _)| rest);
+    let unnumbered =
+        name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.' || it == '-');
+    let Some((stem, ending)) = unnumbered.rsplit_once('.') else { return false };
+    ["log", "out", "err"].contains(&ending) && !stem.is_empty() && stem.parse::<u64>().is_err()
 }
 
 /// Whether `path`, in the directory of a log of `format`, is a file of the application and no Raft state.

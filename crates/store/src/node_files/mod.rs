@@ -19,7 +19,8 @@ pub(crate) use crate::servers::set_aside::LOG_DIRECTORIES;
 pub use copies::inserted_folder;
 pub(crate) use copies::{copy_folders, is_copy_of};
 pub use foreign::{
-    is_application_file, is_reserved, is_text_log, may_be_written_since, may_hold_state, unrelated,
+    has_name_of_text_log, is_application_file, is_reserved, is_text_log, may_be_written_since,
+    may_hold_state, unrelated,
 };
 pub(crate) use names::STORE_DIRECTORIES;
 pub use names::{

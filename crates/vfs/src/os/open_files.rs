@@ -240,6 +240,16 @@ pub fn deleted_descriptors() -> Vec<DeletedDescriptor> {
     descriptors.iter().filter_map(describe).collect()
 }
 
+/// Each file whose path `is_wanted`, and that another process has open for writing, with that process.
+pub fn written_files(is_wanted: &(dyn Fn(&Path) -> bool + Sync)) -> Vec<(PathBuf, u32)> {
+    let (descriptors, _) = search(&|directory, number| {
+        let link = rustix::fs::readlinkat(directory, number, Vec::new()).ok()?;
+        is_wanted(Path::new(OsStr::from_bytes(link.as_bytes()))).then_some(0)
+    });
+    let written = descriptors.iter().filter(|descriptor| descriptor.may_write());
+    written.filter_map(|it| Some((fs::read_link(it.path_in("fd")).ok()?, it.pid))).collect()
+}
+
 /// Linux appends a suffix to the former path of a deleted file.
 fn path_before_deletion(link: &[u8]) -> Option<&Path> {
     Some(Path::new(OsStr::from_bytes(link.strip_suffix(b" (deleted)")?)))

@@ -15,6 +15,7 @@ use crate::backup::selection::Selected;
 use crate::backup::state::linked_state;
 use crate::event::{Event, Observer, Phase};
 use crate::model::{Code, FaultKind, Finding, Findings, Place, Severity};
+use crate::store::node_files::has_name_of_text_log;
 use crate::store::node_files::is_reserved;
 use crate::store::open::live::{check_room, copy_stored};
 use crate::store::servers::owner_of_directory;
@@ -163,7 +164,9 @@ impl<'c> Copier<'c> {
 
     fn report_omission(&mut self, path: &Path, error: &io::Error) {
         let is_of_task = self.tasks.iter().any(|folder| path.starts_with(self.root.join(folder)));
-        let severity = if is_of_task { Severity::Info } else { Severity::Warning };
+        // A text log often belongs to root while it is rotated.
+        let is_expected = is_of_task || has_name_of_text_log(path);
+        let severity = if is_expected { Severity::Info } else { Severity::Warning };
         let found = format!("this path holds no Raft state, and was not backed up: {error}");
         let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
         self.findings.push(
