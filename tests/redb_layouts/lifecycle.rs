@@ -391,6 +391,8 @@ fn records_in_unusual_places_are_read_or_asked_about() {
         (262, Style::EqualNumbers),
         // A version byte looks like the tag of an `Option`.
         (367, Style::EqualNumbers),
+        // In an empty log, a commit index of one byte fits a varint and CBOR.
+        (572, Style::EqualNumbers),
     ];
     for (seed, style) in cases {
         assert_eq!(check_in_style(seed, style).1, [""; 0], "seed {seed}");

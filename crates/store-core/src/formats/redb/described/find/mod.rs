@@ -363,6 +363,15 @@ impl Shown<'_> {
         Family::of(field).filter(|family| is_bare && matches!(family, Family::Little | Family::Big))
     }
 
+    /// The syntax of the current term, if it has one. A single byte is a number in each of them.
+    fn syntax_of_term(&self, votes: &Votes) -> Option<Family> {
+        let (at, claim) = votes.claims.first()?;
+        let (row, _) = self.rows.get(*at)?;
+        let family = Family::of(&claim.fields.first()?.1)?;
+        let is_shown = row.is_encoded_by_program() && row.value.len() > 1;
+        (is_shown && matches!(family, Family::Tree(_))).then_some(family)
+    }
+
     /// The length of the record with the current term.
     fn term_bytes(&self, votes: &Votes) -> usize {
         let row = votes.claims.first().and_then(|(at, _)| self.rows.get(*at));
@@ -664,8 +673,13 @@ fn add_records(
     let terms = group.sample.first().and_then(term_of).zip(group.sample.last().and_then(term_of));
     let term_at = |index: u64| group.sample.iter().find(|(at, _)| at.0 == index).and_then(term_of);
     let ends = Ends { terms: terms.map(|(first, last)| (Term(first), Term(last))), ..group.ends };
+    // Without entries, only the other records show the application's serialiser.
+    let mut family = context.family;
+    if group.sample.is_empty() {
+        family = family.or(group.syntax_of_term(votes));
+    }
     let log = marks::Log {
-        context,
+        context: Context { family, ..context },
         ends,
         current_term: votes.term(),
         order_of_term: group.order_of_term(votes),
