@@ -7,7 +7,7 @@
 //! 2. Each dry run has the exit code of the real run.
 //! 3. If the line `rollback` promises it, `raftlog rollback` alone succeeds after appends, a vote and a compaction.
 //!    No conversion or rollback is wrong.
-//! 4. The backup restores in place.
+//! 4. The backup restores in place, or into a new directory if raftlog cannot tell which table is the log.
 //!
 //! `RAFTLOG_LAYOUT_SEED=0..1000` chooses the seeds, `RAFTLOG_TEST_BINARY` another release, and
 //! `RAFTLOG_LAYOUT_KEEP=DIR` keeps the directory of each seed that fails. With `--nocapture`, the test
@@ -212,8 +212,12 @@ impl Node {
     fn check_backup(&mut self) {
         let (code, _) = self.raftlog("backup n backup.tar");
         self.require([0, 3].contains(&code), format!("restore: backup exits with {code}"));
-        fs::create_dir(self.path("restored")).unwrap();
-        let (code, _) = self.with_dry_run("restore backup.tar restored --in-place");
+        let mut restore = "restore backup.tar restored".to_owned();
+        if self.raftlog("inspect n").0 != 12 {
+            fs::create_dir(self.path("restored")).unwrap();
+            restore += " --in-place";
+        }
+        let (code, _) = self.with_dry_run(&restore);
         let is_same =
             fs::read(self.path("restored/raft.redb")).ok() == fs::read(self.path(REDB)).ok();
         self.require([0, 3].contains(&code) && is_same, format!("restore: exit code {code}"));

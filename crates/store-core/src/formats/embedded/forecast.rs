@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::api::{SinkOptions, Store, StoreError};
+use crate::codec::raft_protobuf::has_voters;
 use crate::formats::embedded::purge_record::SharedEncodings;
 use crate::formats::embedded::raft_rs;
 use crate::formats::embedded::rollback::future::for_raft_rs;
@@ -178,9 +179,13 @@ fn stranded_members(group: &GroupId, stored: &LogState, other_rows: &[Row]) -> O
             .extend(row.value.as_ref().map(|value| (row.name(), StableValue::bytes(value))));
     }
     let is_members = |key: &[u8], value: &[u8]| {
-        // The name of a table may end with that of its group.
-        let name = String::from_utf8_lossy(key).replace(group.name().unwrap_or_default(), "");
-        raft_rs::is_record(Record::Members, name.as_bytes(), value)
+        let is_record = |name: &[u8]| raft_rs::is_record(Record::Members, name, value);
+        // The name of a table may go on with that of its group, as in `conf_state_range-5`.
+        let mut ends = (0..key.len()).filter(|at| key[*at] == b'_' || key[*at] == b'-');
+        is_record(key)
+            || group.name().is_some()
+                && has_voters(value) == Some(true)
+                && ends.any(|end| is_record(&key[..end]))
     };
     let (key, _) = state.stable.iter().find(|(key, value)| is_members(key, &value.bytes))?;
     Some(format!(
