@@ -766,3 +766,32 @@ fn idle_groups_with_one_entry_for_each_election_are_read_as_groups() {
     let case = node(&store, &[idle(1), idle(2), idle(3)]);
     case.says("inspect n --layout", 0, &["{group}", "term = \"protobuf 2\""]);
 }
+
+#[test]
+fn members_in_a_table_that_is_named_after_its_group_do_not_stay_behind() {
+    let mut contents = Contents::new(3);
+    for group in 5..8 {
+        let log = format!("log_range-{group}");
+        contents.create(&log, Type::U64, Type::Bytes);
+        for index in 1..=12 {
+            let entry = Entry { index, term: 2, data: vec![7; 5].into(), ..Entry::default() };
+            let value = Cell::Plain(entry.write_to_bytes().unwrap());
+            contents.set(&log, &Cell::number(index), Some(&value));
+        }
+        let hard_state = HardState { term: 3, vote: 1, commit: 11, ..HardState::default() };
+        let records = [
+            ("hard_state", hard_state.write_to_bytes().unwrap()),
+            ("conf_state", members().write_to_bytes().unwrap()),
+        ];
+        for (name, value) in records {
+            let table = format!("{name}_range-{group}");
+            contents.create(&table, Type::Str, Type::Bytes);
+            contents.set(&table, &Cell::text("v"), Some(&Cell::Plain(value)));
+        }
+    }
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    contents.write(&case.path("n/raft.redb"));
+    case.says(CONVERT, 12, &["the ConfState in \"conf_state_range-5/v\" would not reach"]);
+    assert!(!case.path(FASTLOG).exists());
+}
