@@ -395,6 +395,18 @@ fn records_in_unusual_places_are_read_or_asked_about() {
         (262, Style::EqualNumbers),
         // A version byte looks like the tag of an `Option`.
         (367, Style::EqualNumbers),
+        // A magic number of letters reads as a term and a name.
+        (819, Style::EqualNumbers),
+        // A protobuf message has the last index beside the commit index.
+        (1613, Style::EqualNumbers),
+        // A version byte and the tag of an `Option` look like the term 1.
+        (1620, Style::Contradicted("vote=elsewhere/vote")),
+        // The upper byte of a time rises as a term does.
+        (1632, Style::Plain),
+        // The commit index is a short number in a table of its own.
+        (1675, Style::SeveralTables),
+        // Only the vote shows that the numbers are varints.
+        (1712, Style::Plain),
         // In an empty log, a commit index of one byte fits a varint and CBOR.
         (572, Style::EqualNumbers),
     ];

@@ -1,6 +1,10 @@
 //! The parts of a row that no field of a layout describes, and the numbers that they may hold.
 
-use crate::formats::redb::described::field::{Field, Name, Node, Number, Step, Syntax};
+use crate::formats::redb::described::field::{
+    Field, Form, Name, Node, Number, Step, Syntax, Value,
+};
+use crate::formats::redb::types::Type;
+use raftlog_model::bytes::{Field as ProtobufField, fields as protobuf_fields};
 
 /// No program nests its records deeper. The limit keeps a crafted row from filling the stack.
 const DEPTH_MAX: usize = 6;
@@ -52,13 +56,37 @@ impl<'b> Part<'b> {
             parts.retain(|part| !is_described(part));
             return parts;
         }
+        let mut parts = Part::of_message(row, &fields);
         let mut extents: Vec<_> = fields.iter().filter_map(|field| field.extent(row)).collect();
         extents.sort_by_key(|extent| extent.start);
-        let (mut parts, mut at) = (Vec::new(), 0);
+        let mut at = 0;
         for extent in extents.into_iter().chain(std::iter::once(row.len()..row.len())) {
             let gap = row.get(at..extent.start).filter(|gap| !gap.is_empty());
             parts.extend(gap.map(|gap| Part { path: Vec::new(), content: Content::Bytes(gap) }));
             at = at.max(extent.end);
+        }
+        parts
+    }
+
+    /// The numbers of a protobuf message in `row` that none of its `described` fields reads.
+    fn of_message(row: &'b [u8], described: &[&Field]) -> Vec<Part<'b>> {
+        let mut message = None;
+        let mut known = Vec::new();
+        for field in described {
+            if let Some((Step::Protobuf(path), leading)) = field.steps.split_last() {
+                let rest = [leading, &[Step::Plain(Form::Rest)]].concat();
+                message = Field::from(rest).read(&Type::Bytes(None), row);
+                known.extend(path.first().copied().map(u64::from));
+            }
+        }
+        let Some(Value::Bytes(message)) = message else { return Vec::new() };
+        let mut parts = Vec::new();
+        for (number, value) in protobuf_fields(&message).map_while(Result::ok) {
+            if let ProtobufField::Number(value) | ProtobufField::Fixed64(value) = value
+                && !known.contains(&number)
+            {
+                parts.push(Part { path: Vec::new(), content: Content::Number(value.into()) });
+            }
         }
         parts
     }

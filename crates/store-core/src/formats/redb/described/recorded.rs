@@ -103,6 +103,15 @@ impl RecordedLayout {
         Some(print(&layout, &layout, doubts, &|_| Vec::new()))
     }
 
+    /// Whether no record in `stable` has a number in which postcard and bincode 2 differ.
+    pub(super) fn reads_same_in_bincode(&self, stable: &StableMap) -> bool {
+        let records = Records { description: self, stable };
+        self.layout.records.iter().all(|record| {
+            let read = |field: &Field| records.read(record, field);
+            record.fields.values().all(|field| read(field) == read(&field.in_bincode()))
+        })
+    }
+
     /// What the user must check if the log up to `last` and the records of its `groups` have shown no
     /// number in which postcard and bincode 2 differ. A rollback would write such numbers.
     pub(super) fn doubt_about_varints<'g>(
@@ -112,13 +121,7 @@ impl RecordedLayout {
     ) -> Option<String> {
         /// Both write a smaller number as one byte.
         const DIFFERENT_FROM: u64 = 128;
-        let is_same = |stable| {
-            let records = Records { description: self, stable };
-            self.layout.records.iter().all(|record| {
-                let read = |field: &Field| records.read(record, field);
-                record.fields.values().all(|field| read(field) == read(&field.in_bincode()))
-            })
-        };
+        let is_same = |stable| self.reads_same_in_bincode(stable);
         let mut fields = self.layout.records.iter().flat_map(|record| record.fields.values());
         let rows_tell = self.layout.log.index.is_some() && last >= Some(DIFFERENT_FROM);
         (fields.any(|it| it.in_bincode() != *it) && !rows_tell && groups.into_iter().all(is_same))

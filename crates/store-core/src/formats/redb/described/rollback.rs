@@ -213,7 +213,9 @@ impl Returning {
         let mut layouts =
             layouts.into_iter().flat_map(|layout| [layout.clone(), layout.in_bincode()]);
         if let Some(layout) = layouts.find(fits) {
-            let is_open = |other: &LogLayout| !description.is_confirmed && *other != layout;
+            let is_shown = !description.reads_same_in_bincode(&self.state.stable);
+            let is_open =
+                |other: &LogLayout| !description.is_confirmed && !is_shown && *other != layout;
             self.in_bincode = Some(layout.in_bincode()).filter(|it| is_open(it) && fits(it));
             self.description.layout = layout;
         }

@@ -36,14 +36,17 @@ impl Row {
         [self.table.as_bytes(), slash, &self.key].concat()
     }
 
-    /// Whether these are one or two plain numbers in a table of a few rows, which looks like no state machine.
-    pub(super) fn is_lone_number(&self) -> bool {
+    /// Whether the table has so few rows that it looks like no state machine.
+    pub(super) fn is_in_tiny_table(&self) -> bool {
         const TABLE_ROWS_MAX: u64 = 4;
+        self.table_rows <= TABLE_ROWS_MAX
+    }
+
+    /// Whether these are one or two plain numbers in a tiny table.
+    pub(super) fn is_lone_number(&self) -> bool {
         let is_number = |bytes: &[u8]| bytes.iter().filter(|byte| **byte == 0).count() >= 3;
         let value = self.value.as_deref().unwrap_or_default();
-        self.table_rows <= TABLE_ROWS_MAX
-            && [8, 16].contains(&value.len())
-            && value.chunks(8).all(is_number)
+        self.is_in_tiny_table() && [8, 16].contains(&value.len()) && value.chunks(8).all(is_number)
     }
 
     pub(super) fn applied(&self, codec: ValueCodec) -> Option<Applied> {

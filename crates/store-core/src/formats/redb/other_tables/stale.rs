@@ -254,7 +254,11 @@ impl Change {
         let place = match table.topic() {
             Some(Topic::Snapshot | Topic::Applied) => return false,
             _ if words::is_for_records(&row.table) || table.says_raft() => Place::Records,
-            None if row.is_lone_number() && !table.has(&DATA_TABLES) => Place::Numbers,
+            _ if table.has(&DATA_TABLES) => Place::Data,
+            None if row.is_in_tiny_table() && Words::of(&row.key).is_commit_index() => {
+                Place::Records
+            }
+            None if row.is_lone_number() => Place::Numbers,
             _ => Place::Data,
         };
         let (has_name, parts) = (row.key.iter().any(u8::is_ascii_alphabetic), Part::of(value, []));

@@ -165,6 +165,19 @@ impl Candidate {
         overlap(&self.range, &term.range) && self.all().zip(term.all()).all(is_inside)
     }
 
+    /// Whether it is the upper part of a varint that `other` passes in `row`. That of a time rises too.
+    fn is_inside_number_before(&self, other: &Candidate, row: &[u8]) -> bool {
+        let Some(own) = &self.range else { return false };
+        let steps = &other.field.steps;
+        (1..steps.len()).any(|len| {
+            let passed = Field::from(steps[..len].to_vec());
+            let is_varint =
+                matches!(steps[len - 1], Step::Plain(Form::Number(_))) && width(&passed).is_none();
+            let range = range_of(&passed, row);
+            is_varint && range.is_some_and(|range| range.start < own.start && own.end <= range.end)
+        })
+    }
+
     /// Whether a number that rises beyond the `current` term is a likelier term than a `constant` that
     /// stays within it. A narrower number after the term is usually the kind of the entry.
     fn outranks(&self, constant: &Candidate, current: Option<u64>) -> bool {
@@ -417,6 +430,7 @@ impl Numbers {
             _ if best.range.is_some() && best.last() >= USUAL_TERM_END => false,
             _ if follows_text(&best.field) && rows.len() < TEXT_ROWS_MIN => false,
             _ if is_digit_of_text(best, last_row) => false,
+            _ if rivals.iter().any(|rival| best.is_inside_number_before(rival, last_row)) => false,
             // Only the current term shows at which of the two bytes the term begins.
             _ if current.is_none() && self.candidates.iter().any(is_after_kind) => false,
             // The entry that creates a cluster of openraft has the term 0, which shows no place.

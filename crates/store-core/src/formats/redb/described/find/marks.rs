@@ -525,7 +525,8 @@ impl Log<'_> {
                     [id(one, other, None), id(other, one, None)]
                 }
                 [tag, term, index] if self.may_be_optional_id(tag, term) => {
-                    unlikely.extend(id(index, tag, Some(term)));
+                    // With a tag of its own, the 1 is more likely the tag after a version byte.
+                    unlikely.extend(id(index, tag, Some(term)).filter(|_| tag.may_be_flag));
                     [id(tag, term, Some(index)), None]
                 }
                 [one, between, other] => {
@@ -544,7 +545,7 @@ impl Log<'_> {
         let Some(((first, last), term)) = self.ends.terms.zip(term.counter()) else { return false };
         let is_like_term = term >= first.0 || term > USUAL_ID_MAX;
         self.entry.leader.is_none()
-            && tag.may_be_flag
+            && (tag.may_be_flag || tag.is_optional)
             && tag.counter() == Some(1)
             && (2..=last.0).contains(&term)
             && is_like_term

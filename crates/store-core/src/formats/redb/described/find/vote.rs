@@ -123,6 +123,18 @@ impl Claim {
         }
     }
 
+    /// The first letter of a text, such as a magic number, reads as a term, and the rest as a name.
+    fn doubting_letter(self) -> Claim {
+        let has_short_term = self.fields.iter().any(|(role, field)| {
+            *role == Role::CurrentTerm
+                && matches!(Family::of(field), Some(Family::Varint | Family::Bincode))
+        });
+        if has_short_term && self.vote.is_some() {
+            return self.doubted("these bytes may also be one text");
+        }
+        self
+    }
+
     /// Any 16 or 32 bytes pass for the id of a node, so they may also be other members of a larger record. A real
     /// id is random, or is text throughout.
     fn doubting_raw_id(self, context: Context) -> Claim {
@@ -186,7 +198,10 @@ impl Votes {
 
     pub fn find(rows: &[&Small<'_>], context: Context) -> Votes {
         let Some((at, claim)) = current_term(rows, context) else { return Votes::default() };
-        let claim = claim.doubting_raw_id(context);
+        let mut claim = claim.doubting_raw_id(context);
+        if context.bounds.is_none() && rows.get(at).is_some_and(|row| is_text(&row.value)) {
+            claim = claim.doubting_letter();
+        }
         let rows = || rows.iter().copied().enumerate();
         let mut votes = Votes { claims: vec![(at, claim.clone())], ..Votes::default() };
         if claim.vote.is_none() {
