@@ -397,6 +397,8 @@ fn records_in_unusual_places_are_read_or_asked_about() {
         (367, Style::EqualNumbers),
         // A magic number of letters reads as a term and a name.
         (819, Style::EqualNumbers),
+        // The bytes of a protobuf message also read as varints.
+        (1316, Style::Plain),
         // A protobuf message has the last index beside the commit index.
         (1613, Style::EqualNumbers),
         // A version byte and the tag of an `Option` look like the term 1.
@@ -407,6 +409,10 @@ fn records_in_unusual_places_are_read_or_asked_about() {
         (1675, Style::SeveralTables),
         // Only the vote shows that the numbers are varints.
         (1712, Style::Plain),
+        // The end of the leader's id and the start of the term make a number that rises.
+        (1809, Style::EqualNumbers),
+        // A program's own message has its index where raft-rs has it.
+        (1816, Style::EqualNumbers),
         // In an empty log, a commit index of one byte fits a varint and CBOR.
         (572, Style::EqualNumbers),
     ];

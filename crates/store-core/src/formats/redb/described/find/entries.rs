@@ -22,6 +22,7 @@ use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::rows::Sampled;
 use crate::formats::redb::types::Type;
 use crate::formats::redb::words::Words;
+use raftlog_model::EntryKind;
 
 /// Terms stay far below this, and times in seconds above it.
 pub const TERM_END: u64 = 1 << 30;
@@ -104,6 +105,17 @@ impl Rows<'_> {
 
     /// Whether `codec` decodes every row as the entry with its index.
     pub fn fit(&self, codec: ValueCodec) -> bool {
+        let has_known_kind = |(index, row): &Sampled| {
+            let found = codec.term_and_kind_if_index_matches(row, *index);
+            found.is_some_and(|(_, kind)| kind != EntryKind::Unknown)
+        };
+        // A program's own message may have its index where raft-rs has it, and a time in place of the kind.
+        if matches!(codec, ValueCodec::Protobuf(_))
+            && self.len() > 0
+            && !self.all().any(has_known_kind)
+        {
+            return false;
+        }
         // hashicorp/raft has no entry 0, and its codec reads the index 0 in any map without an index.
         (codec != ValueCodec::RaftLog
             || self.len() != 1
@@ -163,6 +175,12 @@ impl Candidate {
     fn may_be_kind_before(&self, term: &Candidate) -> bool {
         let is_inside = |(value, term): (u64, u64)| value / 256 == term && value % 256 < KINDS_END;
         overlap(&self.range, &term.range) && self.all().zip(term.all()).all(is_inside)
+    }
+
+    /// Whether it may be the last bytes of another value, and then the first bytes of `term`.
+    fn may_be_shifted(&self, term: &Candidate) -> bool {
+        let Some((own, other)) = self.range.as_ref().zip(term.range.as_ref()) else { return false };
+        own.start < other.start && other.start < own.end && term.last() < self.last()
     }
 
     /// Whether it is the upper part of a varint that `other` passes in `row`. That of a time rises too.
@@ -300,6 +318,10 @@ impl Numbers {
             best.is_some_and(|best| is_akin(field, best) && width(field) == best.1)
         });
         let last_row = probes.first().map_or(&[][..], |(_, row)| row);
+        // From 128 on, an index shows that the serialiser is not bincode 2.
+        let has_only_varint_index = !indexes.is_empty()
+            && probes.first().is_some_and(|(index, _)| index.0 >= 128)
+            && indexes.iter().all(|index| Family::of(index) == Some(Family::Varint));
         let times: Vec<_> = all
             .iter()
             .filter_map(|field| rows.low_bytes_of_time(field, last_row))
@@ -322,7 +344,8 @@ impl Numbers {
                     |index: &Field| index == field || rows.share_bytes(index, field, last_row);
                 !indexes.is_empty() && indexes.iter().all(is_part)
             };
-            let is_beside_index = best.is_none_or(|best| is_akin(field, best));
+            let is_beside_index = best.is_none_or(|best| is_akin(field, best))
+                && !(has_only_varint_index && Family::of(field) == Some(Family::Bincode));
             let has_begun = field.number(rows.of, last_row).is_some_and(|term| term > 0);
             let may_be_term =
                 || has_begun && is_beside_index && probes.iter().all(is_small) && !is_the_index();
@@ -422,17 +445,21 @@ impl Numbers {
         };
         let (alike, rivals): (Vec<&Candidate>, Vec<_>) =
             possible.iter().partition(|it| it.values == best.values);
-        let is_after_kind = |term: &Candidate| {
-            width(&term.field) == width(&best.field) && best.may_be_kind_before(term)
+        let is_within_best = |term: &Candidate| {
+            width(&term.field) == width(&best.field)
+                && (best.may_be_kind_before(term) || best.may_be_shifted(term))
         };
+        let is_of_message = |it: &&Candidate| Family::of(&it.field) == Some(Family::Protobuf);
         let is_proven = match rivals.is_empty() {
             _ if by_codec(best) => true,
             _ if best.range.is_some() && best.last() >= USUAL_TERM_END => false,
             _ if follows_text(&best.field) && rows.len() < TEXT_ROWS_MIN => false,
             _ if is_digit_of_text(best, last_row) => false,
             _ if rivals.iter().any(|rival| best.is_inside_number_before(rival, last_row)) => false,
-            // Only the current term shows at which of the two bytes the term begins.
-            _ if current.is_none() && self.candidates.iter().any(is_after_kind) => false,
+            // The tags and numbers of a protobuf message also read as a row of varints.
+            _ if best.range.is_some() && rivals.iter().any(is_of_message) => false,
+            // Only the current term shows at which byte the term begins.
+            _ if current.is_none() && self.candidates.iter().any(is_within_best) => false,
             // The entry that creates a cluster of openraft has the term 0, which shows no place.
             true if last_index.0 == 0 => is_named(best),
             true => {

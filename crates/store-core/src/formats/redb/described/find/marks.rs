@@ -7,7 +7,7 @@ use crate::formats::redb::described::field::{Field, Form, Number, Step, Syntax, 
 use crate::formats::redb::described::find::entries::{Located, TERM_END, width};
 use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::described::find::parts::{
-    Family, Item, Leaf, named_leaves, whole_parses, with_step,
+    Family, Item, Leaf, is_text, named_leaves, whole_parses, with_step,
 };
 use crate::formats::redb::described::find::vote::{Context, USUAL_ID_MAX, lone_items};
 use crate::formats::redb::described::fit::Ends;
@@ -498,6 +498,10 @@ impl Log<'_> {
         let is_conf_state =
             |item: &Item| matches!(&item.value, Value::Bytes(bytes) if has_voters(bytes).is_some());
         let mut all = whole_parses(row);
+        // Each letter of a magic number is also a short number, and without entries nothing refutes that.
+        if self.ends.bounds.is_none() && row.value.len() > 3 && is_text(&row.value) {
+            all.retain(|parse| !matches!(parse.family, Family::Varint | Family::Bincode));
+        }
         all.sort_by_key(|parse| {
             let is_narrow =
                 parse.items.iter().any(|item| item.width().is_some_and(|width| width < 8));
