@@ -33,7 +33,7 @@ fn json_and_hints_use_the_name_of_the_command() {
     let shell = Case::with_two_servers();
     shell.prints(0, "raftlog check d --json", "\"raftlog.verify/1\"");
     let locked = "flock d/raft/raft.db raftlog --color never check d";
-    shell.prints(11, locked, "hint: raftlog --color never verify d --live\n");
+    shell.prints(11, locked, "hint: raftlog verify --color never d --live\n");
     // Only the command is replaced, not a path with the same name.
     shell.prints(0, "mv d convert && raftlog convert convert f --to fastlog", "boltdb -> fastlog");
 }
