@@ -30,7 +30,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`Error`].
-    pub fn discard_unfinished_snapshots(
+    pub(crate) fn discard_unfinished_snapshots(
         &self,
         clock: &dyn Clock,
         to: Option<&Path>,

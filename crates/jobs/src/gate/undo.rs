@@ -306,7 +306,7 @@ impl Gate<'_> {
     /// # Errors
     /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy`, `NotContinued`, `OnlySnapshot`,
     /// `LaterWrites` or `UnsavedWrites`, or if a file cannot be read.
-    pub fn check_deletion(
+    pub(crate) fn check_deletion(
         &self,
         node: &Node,
         changes: &[Recorded],

@@ -212,7 +212,7 @@ impl Summary {
 
 /// Where `inside` is if `here` is at `there`. It may also lie beside or above `here`.
 #[doc(hidden)]
-pub fn relocated(inside: &Path, here: &Path, there: &Path) -> PathBuf {
+pub(crate) fn relocated(inside: &Path, here: &Path, there: &Path) -> PathBuf {
     let [inside, here] =
         [inside, here].map(|path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
     let mut pairs = here.ancestors().zip(there.ancestors());
