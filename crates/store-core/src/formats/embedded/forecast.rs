@@ -181,11 +181,12 @@ fn stranded_members(group: &GroupId, stored: &LogState, other_rows: &[Row]) -> O
     let is_members = |key: &[u8], value: &[u8]| {
         let is_record = |name: &[u8]| raft_rs::is_record(Record::Members, name, value);
         // The name of a table may go on with that of its group, as in `conf_state_range-5`.
-        let mut ends = (0..key.len()).filter(|at| key[*at] == b'_' || key[*at] == b'-');
+        let splits = (0..key.len()).map(|end| key.split_at(end));
+        let mut before_separators = splits.filter(|(_, rest)| matches!(rest, [b'_' | b'-', ..]));
         is_record(key)
             || group.name().is_some()
                 && has_voters(value) == Some(true)
-                && ends.any(|end| is_record(&key[..end]))
+                && before_separators.any(|(name, _)| is_record(name))
     };
     let (key, _) = state.stable.iter().find(|(key, value)| is_members(key, &value.bytes))?;
     Some(format!(

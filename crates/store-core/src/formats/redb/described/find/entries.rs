@@ -188,9 +188,10 @@ impl Candidate {
         let Some(own) = &self.range else { return false };
         let steps = &other.field.steps;
         (1..steps.len()).any(|len| {
-            let passed = Field::from(steps[..len].to_vec());
-            let is_varint =
-                matches!(steps[len - 1], Step::Plain(Form::Number(_))) && width(&passed).is_none();
+            let (before, _) = steps.split_at(len);
+            let passed = Field::from(before.to_vec());
+            let is_number = matches!(before.last(), Some(Step::Plain(Form::Number(_))));
+            let is_varint = is_number && width(&passed).is_none();
             let range = range_of(&passed, row);
             is_varint && range.is_some_and(|range| range.start < own.start && own.end <= range.end)
         })
