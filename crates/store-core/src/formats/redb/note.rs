@@ -13,8 +13,8 @@ use crate::formats::embedded::{
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
-use crate::formats::redb::other_tables::Whereabouts;
 use crate::formats::redb::other_tables::leftovers::Leftovers;
+use crate::formats::redb::other_tables::{Whereabouts, other_keys};
 use crate::formats::redb::schema::GroupTables;
 use crate::formats::redb::schemas::Schema;
 use raftlog_model::{LogState, SharedBytes, StableMap};
@@ -256,14 +256,18 @@ impl RedbNote {
         self.has_shown_commit() || self.answers.iter().any(|key| key.denies(Record::Committed))
     }
 
-    /// Whether the log left redb purged, although no record said so.
-    pub fn was_purged_without_mark(&self) -> bool {
+    /// Whether the log with this note and `state` left redb purged, although no record said so.
+    pub fn was_purged_without_mark(&self, state: &LogState) -> bool {
         let marks = [Record::Purged, Record::Snapshot].map(Record::role);
         let has_mark = self.left_snapshot.is_some()
             || !self.split_snapshots.is_empty()
             || self.seen.iter().any(|place| marks.contains(&place.role.as_str()));
+        let was_purged = self.left_with.is_some_and(|(first, _)| first > 1);
+        if has_mark || !was_purged {
+            return false;
+        }
         // Release 0.9.0 has not asked about unknown rows, one of which may be the mark.
-        self.is_seen_certain && !has_mark && self.left_with.is_some_and(|(first, _)| first > 1)
+        self.is_seen_certain || !self.may_have_had_other_rows() && other_keys(state).is_empty()
     }
 
     /// Whether the old file or the user has shown that the application stores no purge mark.

@@ -31,8 +31,9 @@ impl Rollback<'_> {
             }
             let mut answers = Vec::new();
             let mut was_purged_without_mark = false;
-            for note in states.values().map(|state| RedbNote::read(&state.note)) {
-                was_purged_without_mark |= note.was_purged_without_mark();
+            for state in states.values() {
+                let note = RedbNote::read(&state.note);
+                was_purged_without_mark |= note.was_purged_without_mark(state);
                 if answers.is_empty() {
                     answers = note.answers;
                 }

@@ -126,7 +126,7 @@ impl Change {
         let note = RedbNote::read(&state.note);
         let has_old_rows = note.left_with.is_some()
             || !note.is_of_new_log() && note.other_tables != Some(Whereabouts::SplitOff);
-        let lacks_mark = note.was_purged_without_mark();
+        let lacks_mark = note.was_purged_without_mark(state);
         let RedbNote { left_with: left, left_terms, leftovers, .. } = note;
         let Position { purged: dropped, term: current, commit } = position;
         let now = ends_of(state, dropped)?;
@@ -170,7 +170,7 @@ impl Change {
             new_term,
             commit,
             has_old_rows: true,
-            lacks_mark: note.was_purged_without_mark(),
+            lacks_mark: note.was_purged_without_mark(state),
             leftovers: None,
             record_tables: record_tables(state),
         }
