@@ -166,11 +166,17 @@ impl OtherData {
             if let Some(value) = row.value.clone()
                 && value.len() <= RECORD_BYTES_MAX
                 && !is_independent_of_log(row.table.as_bytes())
+                && !is_word(&value)
             {
                 self.unknown.push(UnknownRecord { name: row.table.clone().into_bytes(), value });
             }
         }
     }
+}
+
+/// A status such as `active` holds no index and no count. Four letters may be a checksum by chance.
+fn is_word(value: &[u8]) -> bool {
+    value.len() > 4 && value.iter().all(u8::is_ascii_alphabetic)
 }
 
 /// Whether most keys of `rows` are among the `names` of the groups. The others may be those of removed groups.

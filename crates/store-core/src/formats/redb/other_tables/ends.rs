@@ -95,7 +95,14 @@ impl Rows<'_> {
             if is_members || is_declared || description.has_guessed_field_in(record) {
                 continue;
             }
-            let own_name = if record.is_of_log() { b"" } else { record.key.as_bytes() };
+            let has_own_table = !record.fields.is_empty() && record.key == "{group}";
+            let own_name = if record.is_of_log() {
+                &b""[..]
+            } else if has_own_table {
+                record.table.as_bytes()
+            } else {
+                record.key.as_bytes()
+            };
             let stored = record.fields.is_empty().then_some((&key[..], value));
             if self.change.outdates_record(own_name, stored, &parts) {
                 self.ask(&key, Fix::Layout);
