@@ -6,14 +6,15 @@ use std::sync::Arc;
 
 use crate::log::Log;
 use crate::{Adapter, Error, Persisting};
+use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Counters};
 use raftlog_model::GroupId;
 use raftlog_store_core::formats::embedded::{RedbPlace, stands_for_no_group};
 use raftlog_store_core::io::shell::quoted;
 
-/// The Raft groups of one log. Their writes share a sync. A group is only created by
-/// [`Groups::create`], so a wrong name never gives a node an empty log beside its real one.
+/// The Raft groups of one log. Their writes share a sync. [`Groups::open`] never creates a group, so a
+/// wrong name cannot give a node an empty log beside its real one.
 pub struct Groups<A> {
     log: Arc<Log>,
     adapter: PhantomData<fn() -> A>,
@@ -90,6 +91,29 @@ impl<A: Adapter> Groups<A> {
         })
     }
 
+    /// Opens a group, or creates it if the log has none with this name. Use it where a replica may be new, as
+    /// when a node is told to host one. A conversion from redb also leaves out a replica that has stored
+    /// nothing yet.
+    ///
+    /// For a replica whose state machine has applied an entry, use [`Groups::open`]. If its group is missing,
+    /// the name is wrong or the log is lost, and an empty group would forget the node's vote.
+    ///
+    /// # Errors
+    /// As [`Groups::open`] and [`Groups::create`].
+    pub fn open_or_create(&self, name: &str) -> A::Outcome<A> {
+        let log = Arc::clone(&self.log);
+        let name = name.to_owned();
+        A::run(move || {
+            let id = GroupId::named(&name);
+            if let Some(number) = log.engine().group(&id) {
+                return log.open_group(&id, number).map(A::from);
+            }
+            let (group, creation) = log.submit_create(&id_of_new_group(&log, &name)?)?;
+            creation.wait()?;
+            Ok(A::from(group))
+        })
+    }
+
     /// Like [`Groups::create`], but does not wait for the disk, so that many groups can share a sync. The
     /// group can be used at once.
     ///
@@ -153,6 +177,18 @@ impl<A: Adapter> Groups<A> {
     /// Syncs, their time, entries, queue and segments of the log, for monitoring.
     pub fn counters(&self) -> Counters {
         self.log.engine().counters()
+    }
+
+    /// The size of a group's live entries, which is its part of [`Counters::live_bytes`]. A snapshot of the
+    /// largest group frees the most space. `None` if there is no group with this name.
+    pub fn live_bytes(&self, name: &str) -> Option<u64> {
+        let number = self.log.engine().group(&GroupId::named(name))?;
+        Some(self.log.engine().live_bytes(number))
+    }
+
+    /// The name of the group in [`Counters::needed_by`]. `None` if it has been removed.
+    pub fn name_of(&self, group: GroupNo) -> Option<String> {
+        self.log.id_of(group)?.name().map(str::to_owned)
     }
 
     /// The error of the last purge, which a thread of the log runs; `None` if it succeeded. Such an error

@@ -19,9 +19,9 @@ use crate::builder::{Purpose, Settings};
 use crate::records::Records;
 use crate::{Error, Types, Value};
 use raftlog_fastlog::{Batch, FastLog};
-use raftlog_model::{IndexRange, LogIndex, LogState};
+use raftlog_model::LogState;
 use raftlog_store_core::formats::embedded::{
-    Record, RestartVote, record_node_id, recorded_node_id,
+    Record, RestartVote, record_node_id, recorded_node_id, uncommitted_end,
 };
 
 /// What is known about the present run of openraft on a group.
@@ -206,12 +206,4 @@ impl ResumeRule<'_> {
         let stored = state.stable.get(self.records.key(Record::Vote))?;
         Some(&stored.bytes)
     }
-}
-
-/// The entries after the commit index. The store from which a log was converted may have kept no commit
-/// index, and only the last entry then counts.
-fn uncommitted_end(state: &LogState) -> Option<IndexRange> {
-    let last = state.bounds?.last();
-    let first = state.hard.commit.map_or(Some(last), LogIndex::next)?;
-    IndexRange::new(first, last)
 }

@@ -12,7 +12,7 @@ use raftlog_embed::{Error, Group, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::{Entry, IndexRange, LogId, LogIndex};
-use raftlog_store_core::formats::embedded::Record;
+use raftlog_store_core::formats::embedded::{PurgedMembership, Record};
 
 /// A read for a follower ends once it has this many bytes.
 const LIMITED_READ_BYTES: usize = 16 << 20;
@@ -276,6 +276,25 @@ impl<T: Types, K: Codec> Store<T, K> {
         self.write(batch, mark).await.map(drop)
     }
 
+    /// Records the `members` of the entry `since`, which are in effect at the entry `applied`.
+    pub(crate) async fn record_members(
+        &self,
+        applied: LogId,
+        since: LogId,
+        members: serde_json::Result<String>,
+    ) -> Result<(), Error> {
+        let json = members.map_err(|why| {
+            self.group.codec_error(&format!("cannot encode the membership in JSON: {why}"))
+        })?;
+        let record = PurgedMembership {
+            index: since.index.0,
+            term: since.term.0,
+            json,
+            purged: applied.index.0,
+        };
+        self.off_runtime(|group| group.record_members(record)).await
+    }
+
     pub(crate) async fn purge(&self, last: &T::LogId) -> Result<(), Error> {
         let purge_mark = self.storable(last, id_value::<T, K>)?;
         let index = purge_mark.id.index;
@@ -340,6 +359,35 @@ macro_rules! log_store {
                     let _ = self.0.off_runtime(move |group| group.start_as(node_id, elects)).await;
                 }
                 new_raft(id, config, network, self.clone(), machine).await
+            }
+
+            /// Gives the log the membership of the state `machine`. Call it at each start, before `start_raft`.
+            ///
+            /// openraft purges its membership entries, and `raftlog recover` needs the members to plan safely.
+            /// The log keeps every membership that it purges, but it has none after a conversion of a purged
+            /// log, or after a snapshot from the leader. To cover such a snapshot before the next start, also
+            /// make this call at the end of `install_snapshot`. It writes only what the log does not know.
+            ///
+            /// # Errors
+            /// If `applied_state` of the state machine fails, or the log has failed.
+            pub async fn record_members(
+                &self,
+                machine: &mut impl RaftStateMachine<C>,
+            ) -> Result<(), Error> {
+                let (applied, since, members) = {
+                    let (applied, stored) =
+                        machine.applied_state().await.map_err(|why| Error::OwnStore {
+                            path: self.0.group.path().to_owned(),
+                            action: "return the applied state",
+                            why: why.to_string(),
+                        })?;
+                    let (Some(applied), Some(since)) = (&applied, stored.log_id()) else {
+                        return Ok(());
+                    };
+                    let members = serde_json::to_string(stored.membership());
+                    ($types::<C>::plain(applied), $types::<C>::plain(since), members)
+                };
+                self.0.record_members(applied, since, members).await
             }
 
             /// Creates the group `name` together with its `vote`, as for a replica that returns to this node.

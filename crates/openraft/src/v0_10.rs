@@ -9,7 +9,9 @@ use std::path::PathBuf;
 use openraft10::entry::RaftEntry;
 #[allow(unused_imports, reason = "earlier alphas have `get_membership` there")]
 use openraft10::entry::RaftPayload;
-use openraft10::storage::{IOFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
+use openraft10::storage::{
+    IOFlushed, LogState, RaftLogStorage, RaftLogStorageExt, RaftStateMachine,
+};
 use openraft10::type_config::alias::{LogIdOf, VoteOf};
 use openraft10::vote::{RaftLeaderId, RaftTerm, RaftVote};
 use openraft10::{OptionalSend, RaftLogReader, RaftTypeConfig};

@@ -6,7 +6,9 @@ use std::ops::{Range, RangeBounds};
 use std::path::PathBuf;
 
 use openraft::entry::RaftPayload;
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
+use openraft::storage::{
+    LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt, RaftStateMachine,
+};
 use openraft::{
     LogId, OptionalSend, RaftLogId, RaftLogReader, RaftTypeConfig, StorageError, StorageIOError,
     Vote,

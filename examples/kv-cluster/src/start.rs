@@ -26,15 +26,17 @@ pub trait StartRaft: RaftLogStorage<Types> + Sized {
 
 impl StartRaft for RedbLog {}
 
-/// FastLog needs the node's id, to tell a restarted follower from a restarted leader.
+/// FastLog needs the node's id, to tell a restarted follower from a restarted leader. With the members,
+/// `raftlog recover` can plan for a log whose membership entries are purged.
 impl<K: Codec> StartRaft for LogStore<Types, K> {
     async fn start(
         self,
         id: u64,
         config: Arc<Config>,
         network: Network,
-        machine: Machine,
+        mut machine: Machine,
     ) -> Result<Raft> {
+        self.record_members(&mut machine).await?;
         Ok(self.start_raft(Raft::new, id, config, network, machine).await?)
     }
 }

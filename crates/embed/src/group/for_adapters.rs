@@ -217,7 +217,12 @@ impl Group {
         self.write_record(batch, &mut state, Record::Purged, last)?;
         self.keep_purged_commit(batch, &mut state, last_index)?;
         self.membership_places().known.retain(|index| *index > last_index);
-        self.keep_purged_membership(batch, &state, members)
+        let is_kept = PurgedMembership::of(&state).is_some_and(|kept| kept.purged >= last_index.0);
+        // An older record becomes void by itself. To erase it could erase one that the state machine is writing.
+        match members {
+            Some(members) if !is_kept => self.keep_purged_membership(batch, &state, members),
+            _ => Ok(()),
+        }
     }
 
     /// If the purge through `last` removes the committed entry, only its key can keep its log id.
@@ -235,13 +240,13 @@ impl Group {
         self.write_record(batch, state, Record::Committed, &committed)
     }
 
-    /// Records the `members` in the group's note, for the raftlog tool. That costs no further sync, because the
-    /// batch of a purge has a stable key already.
-    fn keep_purged_membership(
+    /// Records the `members` in the group's note, for the raftlog tool. That costs a purge no further sync,
+    /// because its batch has a stable key already.
+    pub(crate) fn keep_purged_membership(
         &self,
         batch: &mut Batch,
         state: &LogState,
-        members: Option<PurgedMembership>,
+        members: PurgedMembership,
     ) -> Result<(), Error> {
         let note = PurgedMembership::note_with(&state.note, members);
         if note != state.note

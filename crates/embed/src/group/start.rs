@@ -63,7 +63,7 @@ impl Group {
         self.submit_repeatable(batch)
     }
 
-    fn submit_repeatable(&self, batch: Batch) -> Result<(), Error> {
+    pub(crate) fn submit_repeatable(&self, batch: Batch) -> Result<(), Error> {
         if batch.is_empty() {
             return Ok(());
         }

@@ -40,6 +40,7 @@ impl Node for Member {
         let log = builder.options(node::small_segments).open().await?;
         let machine = Machine::open(disk)?;
         let config = Arc::new(config.validate()?);
+        log.record_members(&mut machine.clone()).await?;
         let raft = log.start_raft(Raft::new, id, config, link, machine.clone()).await?;
         Ok(Member { raft, machine })
     }

@@ -9,8 +9,8 @@ use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::{LogIndex, LogState, SharedBytes};
 
-/// The last membership entry that a purge has removed. It is in the group's note, which no release copies
-/// into an application's store.
+/// The last membership entry that a purge has removed, or that the state machine has applied. It is in the
+/// group's note, which no release copies into an application's store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PurgedMembership {
     /// The index of that entry.
@@ -19,21 +19,22 @@ pub struct PurgedMembership {
     pub term: u64,
     /// openraft's `Membership` in JSON, whatever codec the entries have.
     pub json: String,
-    /// The last purged entry. Any purge that does not update this record makes it void.
+    /// An entry at which the membership was in effect. A purge beyond it makes the record void, unless that
+    /// purge updates the record.
     pub purged: u64,
 }
 
 impl PurgedMembership {
     /// `None` if the membership before the first entry is unknown.
     pub fn of(state: &LogState) -> Option<PurgedMembership> {
-        let purged = state.compacted?.index;
-        RedbNote::read(&state.note).purged_membership.filter(|kept| kept.purged == purged.0)
+        let kept = RedbNote::read(&state.note).purged_membership?;
+        state.compacted.is_none_or(|purged| purged.index.0 <= kept.purged).then_some(kept)
     }
 
-    /// Returns `note` with this record, or without any.
-    pub fn note_with(note: &[u8], membership: Option<PurgedMembership>) -> SharedBytes {
+    /// Returns `note` with this record.
+    pub fn note_with(note: &[u8], membership: PurgedMembership) -> SharedBytes {
         let mut note = RedbNote::read(note);
-        note.purged_membership = membership;
+        note.purged_membership = Some(membership);
         note.write()
     }
 }

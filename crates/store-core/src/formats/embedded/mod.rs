@@ -61,7 +61,7 @@ pub(crate) use records::{current_candidate, vote_order};
 #[doc(hidden)]
 pub use records::{record_departure, state_after_truncation};
 #[doc(hidden)]
-pub use restart::{RestartVote, record_node_id, recorded_node_id};
+pub use restart::{RestartVote, record_node_id, recorded_node_id, uncommitted_end};
 pub(crate) use rows::entry_at;
 pub use rows::sample_rows;
 #[doc(hidden)]

@@ -9,7 +9,7 @@
 
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::RESTART_KEY;
-use raftlog_model::{LogState, StableValue};
+use raftlog_model::{IndexRange, LogIndex, LogState, StableValue};
 
 /// The value of the key: one unused byte, the length of `granted` in four bytes, and the two votes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,4 +61,12 @@ pub fn record_node_id(group: &mut LogState, id: Option<&str>) {
     let mut note = RedbNote::read(&group.note);
     note.node_id = id.map(str::to_owned);
     group.note = note.write();
+}
+
+/// The entries among which a membership means that a change of members is pending: those after the commit
+/// index. A store may keep no commit index, and only the last entry then counts.
+pub fn uncommitted_end(state: &LogState) -> Option<IndexRange> {
+    let last = state.bounds?.last();
+    let first = state.hard.commit.map_or(Some(last), LogIndex::next)?;
+    IndexRange::new(first, last)
 }
