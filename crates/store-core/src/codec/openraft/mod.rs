@@ -438,6 +438,29 @@ pub(super) fn vote(
     }
 }
 
+/// A granted vote as it was before the grant. Only the flag changes, so the node id may have any type.
+pub(crate) fn without_grant(
+    encoding: Encoding,
+    leader: LeaderIdForm,
+    value: &[u8],
+) -> Option<Vec<u8>> {
+    let (set, unset): (&[u8], &[u8]) = match encoding {
+        Encoding::Json => (b"true", b"false"),
+        Encoding::Msgpack => (&[MSGPACK_TRUE], &[MSGPACK_FALSE]),
+        Encoding::Postcard | Encoding::Bincode | Encoding::Bincode2 => (&[1], &[0]),
+    };
+    // The node id can have the same bytes, and JSON may have its fields in either order.
+    for start in (0..value.len()).rev() {
+        let (before, rest) = value.split_at(start);
+        let Some(after) = rest.strip_prefix(set) else { continue };
+        let changed = [before, unset, after].concat();
+        if is_granted(encoding, leader, &changed) == Some(false) {
+            return Some(changed);
+        }
+    }
+    None
+}
+
 /// Whether a majority has granted a vote. `None` if the value is not a vote.
 pub(crate) fn is_granted(encoding: Encoding, leader: LeaderIdForm, value: &[u8]) -> Option<bool> {
     if encoding == Encoding::Json {

@@ -2,10 +2,11 @@
 //! encoding or a layout, and in redb or FastLog.
 
 use crate::codec::ValueCodec;
+use crate::codec::openraft::without_grant;
 use crate::formats::embedded::{GroupLayout, Record, RestartVote, recorded_node_id};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
-use raftlog_model::{LogIndex, LogState, StableValue};
+use raftlog_model::{LogIndex, LogState, StableMap, StableValue};
 
 /// The Raft library of a Rust application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +73,20 @@ impl<'s> Marks<'s> {
             Encoding::Named(layout) => layout.is_vote_granted(self.state),
             Encoding::Described(layout) => layout.is_vote_granted(self.state),
         }
+    }
+
+    /// The records that differ if the vote is no longer granted. `None` unless raftlog can read a grant.
+    pub fn records_without_grant(&self) -> Option<StableMap> {
+        if self.is_vote_granted() != Some(true) {
+            return None;
+        }
+        let layout = match &self.encoding {
+            Encoding::Named(layout) => layout,
+            Encoding::Described(layout) => return layout.records_without_grant(&self.state.stable),
+        };
+        let ValueCodec::Openraft(encoding, form) = layout.codec() else { return None };
+        let vote = without_grant(encoding, form, layout.whole_record(self.state, Record::Vote)?)?;
+        Some(StableMap::from([(layout.key(self.state, Record::Vote), StableValue::bytes(&vote))]))
     }
 
     /// Whether the member that the vote names may lead without an election, if it starts on an old copy

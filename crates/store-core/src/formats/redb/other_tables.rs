@@ -5,10 +5,11 @@
 //!
 //! [`split()`] writes them into a new redb file, and [`log_only`] shows the log that remains. [`Join`]
 //! writes a log and the other tables of a file into one new file. `Keep` carries them from one redb
-//! file into the next.
+//! file into the next, and so does `RecordEdits`, which changes single records of the log.
 
 mod applied;
 pub(crate) mod derived;
+mod edits;
 pub(crate) mod ends;
 mod file;
 mod first_keys;
@@ -27,6 +28,8 @@ mod view;
 
 use std::ops::ControlFlow;
 
+#[doc(hidden)]
+pub use edits::RecordEdits;
 #[doc(hidden)]
 pub use first_keys::first_keys;
 pub use join::Join;

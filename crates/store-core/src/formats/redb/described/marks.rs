@@ -1,7 +1,7 @@
 //! The answers of [`Marks`](crate::formats::embedded::Marks) for a log that is read by a layout.
 
 use crate::codec::ValueCodec;
-use crate::codec::openraft::is_granted;
+use crate::codec::openraft::{is_granted, without_grant};
 use crate::formats::embedded::RustLibrary;
 use crate::formats::redb::described::field::{Step, Value};
 use crate::formats::redb::described::layout::{Record, Role};
@@ -34,6 +34,28 @@ impl RecordedLayout {
         let ValueCodec::Openraft(encoding, form) = self.layout.codec()? else { return None };
         let (record, _) = self.layout.fields(Role::Vote).next()?;
         is_granted(encoding, form, &state.stable.get(&record.stable_key())?.bytes)
+    }
+
+    /// The records of a granted vote, without the grant. `None` if one of them cannot be written.
+    pub(in crate::formats) fn records_without_grant(
+        &self,
+        stable: &StableMap,
+    ) -> Option<StableMap> {
+        let records = Records { description: self, stable };
+        let mut changed = StableMap::new();
+        for (record, _) in self.layout.fields(Role::Granted) {
+            if stable.contains_key(&record.stable_key()) {
+                let vote = records.written(record, &[(Role::Granted, Value::Number(0))], None)?;
+                changed.insert(record.stable_key(), StableValue::bytes(&vote));
+            }
+        }
+        if changed.is_empty() {
+            let ValueCodec::Openraft(encoding, form) = self.layout.codec()? else { return None };
+            let (record, _) = self.layout.fields(Role::Vote).next()?;
+            let vote = without_grant(encoding, form, &stable.get(&record.stable_key())?.bytes)?;
+            changed.insert(record.stable_key(), StableValue::bytes(&vote));
+        }
+        Some(changed)
     }
 
     /// The last entry that a record says is purged or in a snapshot, even if its term is not known.

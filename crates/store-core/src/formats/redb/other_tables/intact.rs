@@ -1,6 +1,7 @@
 //! Copies the rows of the state machine one by one, where a copy of the whole file will not do: into
 //! another file format, out of a damaged file, or out of a table that also has rows of the log.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
 
@@ -26,6 +27,8 @@ pub struct CopiedTable {
     /// Its types in the target.
     types: TableTypes,
     is_of_log: IsOfLog,
+    /// For some keys, the values that the target gets instead of the stored ones.
+    new_values: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 impl CopiedTable {
@@ -46,7 +49,16 @@ impl CopiedTable {
             table: table.clone(),
             types: TableTypes::of(table),
             is_of_log: Box::new(is_of_log),
+            new_values: BTreeMap::new(),
         }
+    }
+
+    /// All rows of `table`, some of them with `new_values`.
+    pub(super) fn with_values(
+        table: &Table,
+        new_values: BTreeMap<Vec<u8>, Vec<u8>>,
+    ) -> CopiedTable {
+        CopiedTable { new_values, ..CopiedTable::without(table, |_| false) }
     }
 
     pub(super) fn leaves_out(&self, key: &[u8]) -> bool {
@@ -86,6 +98,13 @@ impl CopiedTable {
         )
     }
 
+    /// Visits the rows that the target must get from the source in `pages`.
+    fn rows_for_target(&self, pages: &Pages, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+        self.rows(pages, &self.table, &mut |key, value| {
+            visit(key, self.new_values.get(key).map_or(value, Vec::as_slice))
+        })
+    }
+
     /// The number of rows to copy.
     pub fn count(&self, pages: &Pages) -> Result<u64, StoreError> {
         let mut count = 0;
@@ -106,7 +125,7 @@ impl CopiedTable {
         let mut target = TargetTable::exact(self.table.name.clone(), &self.types);
         target.is_appended = true;
         sink.begin_table(&target);
-        self.rows(pages, &self.table, &mut |key, value| {
+        self.rows_for_target(pages, &mut |key, value| {
             report([key, value], progress)?;
             sink.add_row(&target, key, value)
         })
@@ -123,14 +142,15 @@ impl CopiedTable {
         let Some(found) = found else {
             return Ok(Some(format!("{} is missing", self.table.describe())));
         };
-        let mut digest = |pages, table| {
-            let mut digest = Xxh3::new();
-            self.rows(pages, table, &mut |key, value| {
-                add_row(&mut digest, [key, value], progress)
-            })?;
-            Ok::<_, StoreError>(digest.digest128())
-        };
-        let is_equal = digest(pages, &self.table)? == digest(&written.pages, found)?;
+        let mut expected = Xxh3::new();
+        self.rows_for_target(pages, &mut |key, value| {
+            add_row(&mut expected, [key, value], progress)
+        })?;
+        let mut actual = Xxh3::new();
+        self.rows(&written.pages, found, &mut |key, value| {
+            add_row(&mut actual, [key, value], progress)
+        })?;
+        let is_equal = expected.digest128() == actual.digest128();
         Ok((!is_equal).then(|| format!("the rows of {}", self.table.describe())))
     }
 }

@@ -16,7 +16,7 @@ mod type_classes;
 #[cfg_attr(not(feature = "redb"), allow(unused))]
 mod writer;
 
-pub(crate) use directory::RedbDirectorySink;
+pub(crate) use directory::{RedbDirectorySink, file_name, group_in_file};
 pub use table::TargetTable;
 pub use target_schema::TargetSchema;
 pub(crate) use target_schema::refuse_group;

@@ -4,14 +4,14 @@
 
 use std::path::Path;
 
-use crate::api::{Names, RedbFormat, StoreError};
+use crate::api::{Names, RedbFormat, StoreError, io_error};
 use crate::codec::{ValueCodec, stable_to_store};
 use crate::formats::redb::described::{RecordedLayout, SCHEMA_NAME, Writer};
 use crate::formats::redb::layout::{KeyForm, Layout};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::directory::{file_name, group_in_file};
-use crate::formats::redb::write::{TargetTable, Transaction};
+use crate::formats::redb::write::{RowEnds, TableRows, TargetTable, Transaction};
 use raftlog_model::{ByteOrder, GroupId, LogState};
 
 /// The advice for a log that a schema cannot hold.
@@ -22,6 +22,13 @@ pub struct TargetSchema<'p> {
     pub schema: &'static Schema,
     /// The path shown in messages.
     pub path: &'p Path,
+}
+
+/// A row as redb stores it.
+pub struct StoredRow {
+    pub table: String,
+    pub key: Vec<u8>,
+    pub value: Vec<u8>,
 }
 
 /// Refuses a group that the target cannot hold. If the target has one file per group, `files` is
@@ -144,6 +151,39 @@ impl TargetSchema<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The rows in which a file of this `format` has the stable keys of a group.
+    pub fn record_rows(
+        self,
+        group: &GroupId,
+        state: &LogState,
+        format: RedbFormat,
+    ) -> Result<Vec<StoredRow>, StoreError> {
+        let mut transaction = Transaction::default();
+        if let Some(description) = self.description(state) {
+            Writer::begin((group, state), &description, &mut transaction)
+                .map_err(|what| self.not_in_layout(what))?;
+        } else {
+            let layout = self.layout(group, state)?;
+            self.add_records((group, state), &layout, format, &mut transaction)?;
+        }
+        let mut stored = Vec::new();
+        let mut start = RowEnds::default();
+        for TableRows { table, rows } in &transaction.tables {
+            for end in rows {
+                let key = transaction.keys.get(start.key..end.key).unwrap_or_default();
+                let bytes = transaction.values.get(start.value..end.value).unwrap_or_default();
+                let value = table.value.encode(bytes).map_err(io_error("write", self.path))?;
+                stored.push(StoredRow {
+                    table: table.name.clone(),
+                    key: key.to_vec(),
+                    value: value.into_owned(),
+                });
+                start = *end;
+            }
+        }
+        Ok(stored)
     }
 
     /// Whether the group comes from a source that has the same schema as the target, and had no
