@@ -698,6 +698,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         }
         'raftlog;compare' {
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
+            [CompletionResult]::new('--members-file', '--members-file', [CompletionResultType]::ParameterName, 'For an application whose logs do not record its members: a file with the voters and learners')
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
             [CompletionResult]::new('--lock-timeout', '--lock-timeout', [CompletionResultType]::ParameterName, 'Wait this long for a store that is in use: 500ms, 5s, 2m')
@@ -711,6 +712,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--redb-group-pattern', '--redb-group-pattern', [CompletionResultType]::ParameterName, 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group')
             [CompletionResult]::new('--redb-file-pattern', '--redb-file-pattern', [CompletionResultType]::ParameterName, 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
+            [CompletionResult]::new('--members-template', '--members-template', [CompletionResultType]::ParameterName, 'Print a template for --members-file, with each group whose members are unknown')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work on a live copy while the server runs')
             [CompletionResult]::new('--unnamed', '--unnamed', [CompletionResultType]::ParameterName, 'Only the unnamed group, in a store that also has named groups')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json, or for jsonl if entries or records are listed')
@@ -727,6 +729,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--address', '--address', [CompletionResultType]::ParameterName, 'A member''s new address, or a new id with its address; repeat for each member that moves')
             [CompletionResult]::new('--voters', '--voters', [CompletionResultType]::ParameterName, 'For an application whose logs do not record its members: how many voters the cluster, or each group, had')
             [CompletionResult]::new('--server', '--server', [CompletionResultType]::ParameterName, 'The server that the nodes belong to, if it cannot be detected from their files')
+            [CompletionResult]::new('--members-file', '--members-file', [CompletionResultType]::ParameterName, 'For an application whose logs do not record its members: a file with the voters and learners')
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')
             [CompletionResult]::new('--lock-timeout', '--lock-timeout', [CompletionResultType]::ParameterName, 'Wait this long for a store that is in use: 500ms, 5s, 2m')
@@ -775,6 +778,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--in-place', '--in-place', [CompletionResultType]::ParameterName, 'Change the stopped node; `revert` undoes this')
             [CompletionResult]::new('--sole-voter', '--sole-voter', [CompletionResultType]::ParameterName, 'State that the node is a single-node cluster, if its files do not show that')
+            [CompletionResult]::new('--withdraw-grants', '--withdraw-grants', [CompletionResultType]::ParameterName, 'For a restored cluster on openraft and redb: keep the old leader from resuming without an election')
             [CompletionResult]::new('--dry-run', '--dry-run', [CompletionResultType]::ParameterName, 'Check everything, and only print the plan')
             [CompletionResult]::new('--yes', '--yes', [CompletionResultType]::ParameterName, 'Replace an interrupted run''s output')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json, or for jsonl if entries or records are listed')

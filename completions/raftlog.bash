@@ -53,9 +53,9 @@ _raftlog_flags() {
         'diff') flags='--group --unnamed --index --ignore --state --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'simulate') flags='--engine --durability --strategy --flush --rate --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'summary') flags='--host --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'compare') flags='--live --pause --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'recover') flags='--write --copy-log --member --address --voters --server --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
-        'repair') flags='--out --in-place --base --sole-voter --remedy --member --allow-loss --from --dry-run --yes --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'compare') flags='--members-template --live --pause --members-file --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'recover') flags='--write --copy-log --member --address --voters --server --members-file --group --unnamed --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
+        'repair') flags='--out --in-place --base --sole-voter --remedy --withdraw-grants --member --allow-loss --from --dry-run --yes --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --live --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'rewind') flags='--before --until --skip --out --in-place --allow-loss --base --member --dry-run --yes --live --pause --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'apply') flags='--expect --at --also --set-aside --keep-in --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
         'revert') flags='--change --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color -h --help' ;;
@@ -345,6 +345,7 @@ _raftlog_flag() {
         summary:--redb-file-pattern) kind=text needed=1 ;;
         summary:--color) kind=choice choices='auto always never' needed=1 ;;
         compare:--pause) kind=text needed=1 ;;
+        compare:--members-file) kind=path needed=1 ;;
         compare:--group) kind=text needed=1 ;;
         compare:--wal-dir) kind=directory needed=1 ;;
         compare:--lock-timeout) kind=text needed=1 ;;
@@ -362,6 +363,7 @@ _raftlog_flag() {
         recover:--address) kind=text needed=1 ;;
         recover:--voters) kind=text needed=1 ;;
         recover:--server) kind=choice choices='dkron consul nomad vault openbao' needed=1 ;;
+        recover:--members-file) kind=path needed=1 ;;
         recover:--group) kind=text needed=1 ;;
         recover:--wal-dir) kind=directory needed=1 ;;
         recover:--lock-timeout) kind=text needed=1 ;;

@@ -677,6 +677,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         }
         &'raftlog;compare'= {
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
+            cand --members-file 'For an application whose logs do not record its members: a file with the voters and learners'
             cand --group 'Only the group with this name'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
             cand --lock-timeout 'Wait this long for a store that is in use: 500ms, 5s, 2m'
@@ -690,6 +691,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --redb-group-pattern 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group'
             cand --redb-file-pattern 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group'
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
+            cand --members-template 'Print a template for --members-file, with each group whose members are unknown'
             cand --live 'Work on a live copy while the server runs'
             cand --unnamed 'Only the unnamed group, in a store that also has named groups'
             cand --json 'Short for --output json, or for jsonl if entries or records are listed'
@@ -705,6 +707,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --address 'A member''s new address, or a new id with its address; repeat for each member that moves'
             cand --voters 'For an application whose logs do not record its members: how many voters the cluster, or each group, had'
             cand --server 'The server that the nodes belong to, if it cannot be detected from their files'
+            cand --members-file 'For an application whose logs do not record its members: a file with the voters and learners'
             cand --group 'Only the group with this name'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'
             cand --lock-timeout 'Wait this long for a store that is in use: 500ms, 5s, 2m'
@@ -752,6 +755,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --color 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)'
             cand --in-place 'Change the stopped node; `revert` undoes this'
             cand --sole-voter 'State that the node is a single-node cluster, if its files do not show that'
+            cand --withdraw-grants 'For a restored cluster on openraft and redb: keep the old leader from resuming without an election'
             cand --dry-run 'Check everything, and only print the plan'
             cand --yes 'Replace an interrupted run''s output'
             cand --json 'Short for --output json, or for jsonl if entries or records are listed'

@@ -1927,6 +1927,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l members-file -d 'For an application whose logs do not record its members: a file with the voters and learners' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
@@ -1997,6 +1998,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l members-template -d 'Print a template for --members-file, with each group whose members are unknown'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
@@ -2011,6 +2013,7 @@ consul\t''
 nomad\t''
 vault\t''
 openbao\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l members-file -d 'For an application whose logs do not record its members: a file with the voters and learners' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
@@ -2220,6 +2223,7 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Change the stopped node; `revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l sole-voter -d 'State that the node is a single-node cluster, if its files do not show that'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l withdraw-grants -d 'For a restored cluster on openraft and redb: keep the old leader from resuming without an election'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'

@@ -12,6 +12,9 @@
 #   LAYOUT        only if `raftlog migrate` asks for it: the file for --redb-layout
 #   CODEC         only for a log in bincode 2 that is still so short that it looks like postcard:
 #                 openraft-bincode2
+#   GROUP_PATTERN if each group has its own table, and the node may have only one: their names,
+#                 such as 'log_{}'
+#   LOGS_TABLE    only if the application has one group, in a table with a number: that table
 #
 # Before STOP, the script rehearses the backup and the conversion on a live copy, to find a missing
 # layout, consent, permission or space. Any failure ends the script, unless only the live copy has
@@ -67,7 +70,8 @@ main() {
     exit "$exit_code"
 }
 
-flags_hint="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC."
+flags_hint="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC.
+For --redb-group-pattern and --redb-logs-table, set GROUP_PATTERN and LOGS_TABLE."
 archive_report=
 
 choose_paths() {
@@ -83,7 +87,8 @@ choose_paths() {
 }
 
 with_layout() {
-    "$@" ${LAYOUT:+--redb-layout "$LAYOUT"} ${CODEC:+--redb-codec "$CODEC"}
+    "$@" ${LAYOUT:+--redb-layout "$LAYOUT"} ${CODEC:+--redb-codec "$CODEC"} \
+        ${GROUP_PATTERN:+--redb-group-pattern "$GROUP_PATTERN"} ${LOGS_TABLE:+--redb-logs-table "$LOGS_TABLE"}
 }
 
 backup() {

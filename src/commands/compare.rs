@@ -1,16 +1,19 @@
 //! `compare`: opens the nodes of a cluster, compares their logs, and suggests what to run
 //! next.
 
+pub mod members;
+
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftlog_jobs::plan::{Member, Plan};
 
+use crate::compare::few_groups::has_no_group;
+use crate::compare::members_file::MembersFile;
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::model::remedy::Advice;
 use crate::model::{Remedy, Severity};
-use crate::store::redb::SignOfNoGroup;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts;
@@ -20,16 +23,19 @@ use crate::ui::nodes::{Given, Located, Stored};
 use crate::ui::opening::source_at;
 use crate::ui::options::Options;
 use crate::ui::plan::{self, ClusterPlan};
-use crate::ui::quote::group_flag;
+use crate::ui::quote::{group_flag, quoted_path};
 use crate::ui::remedy;
 use crate::ui::report::cluster::brief;
-use crate::ui::report::{Exit, Source, Sources, cluster, words};
+use crate::ui::report::{Exit, Sources, cluster, words};
 use crate::ui::session::Session;
 use crate::ui::step::{Next, Rank, Step};
 use crate::vfs::{FileKind, Metadata};
 
 #[derive(Debug, Args)]
 pub struct Arguments {
+    /// Print a template for --members-file, with each group whose members are unknown
+    #[arg(long, hide_short_help = true, conflicts_with = "members_file")]
+    pub members_template: bool,
     #[command(flatten)]
     pub live: LiveArgs,
     #[command(flatten)]
@@ -42,6 +48,11 @@ pub struct Compare {
     /// The nodes: data directories, stores, backups or summaries, each node once
     #[arg(required = true, value_name = "NODE")]
     pub nodes: Vec<PathBuf>,
+    /// For an application whose logs do not record its members: a file with the voters and learners
+    ///
+    /// `raftlog compare NODE... --members-template` prints a file to fill in.
+    #[arg(long, value_name = "FILE", hide_short_help = true, value_parser = members::read)]
+    pub members_file: Option<members::GivenFile>,
     #[command(flatten)]
     pub group: GroupArgs,
     #[command(flatten)]
@@ -50,7 +61,20 @@ pub struct Compare {
 
 impl Compare {
     pub fn steps_of(&self, plan: &Plan, comparison: Option<&Comparison>) -> Vec<Step> {
-        plan::steps(plan, comparison, &self.nodes, &group_flag(self.group.chosen().as_ref()))
+        plan::steps(plan, comparison, &self.nodes, &self.flags())
+    }
+
+    /// The flags that another `compare` or `recover` of these nodes needs, each with a leading space.
+    pub fn flags(&self) -> String {
+        let mut flags = group_flag(self.group.chosen().as_ref());
+        if let Some(file) = &self.members_file {
+            flags += &format!(" --members-file {}", quoted_path(&file.path));
+        }
+        flags
+    }
+
+    pub fn members(&self) -> Option<&MembersFile> {
+        self.members_file.as_ref().map(|file| &file.members)
     }
 }
 
@@ -65,7 +89,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
         let Compared { mut comparison, mut nodes } =
             open_and_compare(session, arguments, &mut answer.sources, Kind::NotFound)?;
-        let plan = session.plan(&nodes, comparison.as_mut(), None, None)?;
+        let plan = session.plan(&nodes, comparison.as_mut(), None, None, arguments.members())?;
         let planned = plan.as_ref().map(|plan| arguments.steps_of(plan, comparison.as_ref()));
         // The remedy of a finding does not know the bases.
         let replaces_remedy = match &plan {
@@ -153,7 +177,6 @@ pub fn open_and_compare(
     without_summary: Kind,
 ) -> Result<Compared> {
     let (paths, mut seeing) = (&arguments.nodes, session.clone());
-    let mut without_entries = Vec::new();
     let mut described: Vec<_> = paths.iter().map(|path| source_at(path)).collect();
     let mut nodes = Vec::new();
     // The files in a backup get their identities from it, so only its own shows that it is given twice.
@@ -164,9 +187,6 @@ pub fn open_and_compare(
     for (path, source) in paths.iter().zip(&mut described) {
         let node;
         (node, *source) = seeing.open_node(path);
-        if may_have_no_group(&seeing, &node, source) {
-            without_entries.push(path);
-        }
         nodes.push(node);
         if session.interruption.exit().is_some() {
             break;
@@ -177,6 +197,7 @@ pub fn open_and_compare(
         return Err(Failure::cancelled(Some(exit)));
     }
     session.share_layout(&mut nodes)?;
+    session.share_group_pattern(&mut nodes)?;
     if let Some(failure) = session.unusable_summary(&mut nodes, without_summary) {
         return Err(failure);
     }
@@ -195,15 +216,21 @@ pub fn open_and_compare(
         .map(|(node, (path, reason))| (&**path, node.subject().ok_or(reason.as_str())))
         .collect();
     let (fs, group) = (seeing.fs.as_ref(), arguments.group.chosen());
-    let compared =
-        Comparison::with_wording(fs, &subjects, group.as_ref(), None, &mut session.watch());
+    let compared = Comparison::with_wording(
+        fs,
+        &subjects,
+        group.as_ref(),
+        arguments.members(),
+        None,
+        &mut session.watch(),
+    );
     let mut comparison = compared.map_err(|error| {
         let path = paths.first().map_or(Path::new(""), PathBuf::as_path);
         errors::for_compare(error, &session.context(path))
     })?;
-    for path in without_entries {
+    for path in nodes_without_entries(&seeing, &nodes) {
         if comparison.include_without_groups(&path.to_string_lossy()) {
-            nodes.retain(|node| node.name != *path);
+            nodes.retain(|node| node.name != path);
         }
     }
     // No step can change a file in an archive.
@@ -218,11 +245,26 @@ pub fn open_and_compare(
     Ok(Compared { comparison: Some(comparison), nodes })
 }
 
-/// Whether `node` was not opened only because its redb file has no entries of any group.
-fn may_have_no_group(session: &Session, node: &Given, source: &Source) -> bool {
-    let [file] = source.files.as_slice() else { return false };
-    node.read.as_ref().is_err_and(|failure| failure.kind == Kind::NotFound)
-        && SignOfNoGroup::of(session.fs.as_ref(), Path::new(&file.path)).is_some()
+/// The `nodes` that were not opened only because their redb files have no entries of any group.
+fn nodes_without_entries(session: &Session, nodes: &[Given]) -> Vec<PathBuf> {
+    let mut logs = Vec::new();
+    for node in nodes {
+        match &node.read {
+            Ok(Stored::Opened(opened)) => logs.push(opened.description.store.as_path()),
+            Ok(Stored::Summary(summary)) => {
+                logs.extend(summary.node_state().map(|(_, log)| log.store.as_path()));
+            }
+            Err(_) => {}
+        }
+    }
+    let mut found = Vec::new();
+    for node in nodes {
+        let has_no_log = node.read.as_ref().is_err_and(|failure| failure.kind == Kind::NotFound);
+        if has_no_log && has_no_group(session.fs.as_ref(), &node.name, &logs) {
+            found.push(node.name.clone());
+        }
+    }
+    found
 }
 
 /// The failure if none of the `nodes` can be opened.
@@ -246,11 +288,17 @@ pub fn steps_without_leader(session: &Session, options: Options<'_>) -> Option<V
     }
     let session = &session.watching_reads();
     let nodes = [&[path.to_owned()], request.bases.as_slice()].concat();
-    let arguments = Compare { nodes, group: GroupArgs::default(), store: session.flags.clone() };
+    let arguments = Compare {
+        nodes,
+        members_file: None,
+        group: GroupArgs::default(),
+        store: session.flags.clone(),
+    };
     let mut compared =
         open_and_compare(session, &arguments, &mut Sources::Many(Vec::new()), Kind::NotFound)
             .ok()?;
-    let plan = session.plan(&compared.nodes, compared.comparison.as_mut(), None, None).ok()??;
+    let plan =
+        session.plan(&compared.nodes, compared.comparison.as_mut(), None, None, None).ok()??;
     let replaces_own_steps = match &plan {
         Plan::Recover(recovery) => !recovery.is_avoidable,
         Plan::Repair { members, .. } => members.iter().all(|member| member.path != path),
@@ -290,7 +338,7 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
             "a server is running on {}: stop it and compare again, or compare live copies",
             running.join(" and ")
         );
-        let group = group_flag(arguments.group.chosen().as_ref()) + " --live";
+        let group = arguments.flags() + " --live";
         next.steps([Step::both(
             say,
             location::command_on_all("compare", &arguments.nodes, &group),
@@ -354,8 +402,8 @@ fn would_empty(advice: &Advice) -> bool {
 }
 
 fn step_to_compare_again(arguments: &Compare) -> Step {
-    let group = group_flag(arguments.group.chosen().as_ref());
-    Step::both("then compare again", location::command_on_all("compare", &arguments.nodes, &group))
+    let command = location::command_on_all("compare", &arguments.nodes, &arguments.flags());
+    Step::both("then compare again", command)
 }
 
 /// The short report has no steps below its findings, so those of its only cause come first. With several
@@ -419,11 +467,11 @@ fn recover_step(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -
     let is_compared =
         |path: &&PathBuf| views.iter().any(|view| **path == *view.path && view.left_out.is_none());
     let paths: Vec<&PathBuf> = nodes.iter().map(|node| &node.name).filter(is_compared).collect();
-    let group = group_flag(arguments.group.chosen().as_ref());
+    let flags = arguments.flags();
     let member = if comparison.recovery_needs_member() { " --member ID" } else { "" };
     Step::both(
         "if the other voters are permanently lost",
-        location::command_on_all("recover", &paths, &format!("{group}{member}")),
+        location::command_on_all("recover", &paths, &format!("{flags}{member}")),
     )
 }
 

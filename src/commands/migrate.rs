@@ -59,6 +59,9 @@ pub struct Migrate {
     #[arg(long, shared = shared_flags::IN_PLACE, conflicts_with_all = ["group_of", "group", "unnamed"])]
     pub in_place: bool,
     /// With --in-place, change nothing and exit with 1 if the log has a warning
+    ///
+    /// It also refuses a redb file whose only log is in a table such as log_3, until a flag or a layout
+    /// says whether that number is the name of a group.
     #[arg(long, requires = "in_place", hide_short_help = true)]
     pub strict: bool,
     /// Copy each store PATH into DST as the group NAME

@@ -346,7 +346,11 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         }
         Command::Compare(given) => {
             let session = plain(&given.compare.store, &Vec::from_iter(&given.compare.nodes))?;
-            compare::run(&session.with_live(given.live), &given.compare)
+            let session = session.with_live(given.live);
+            if given.members_template {
+                return compare::members::print_template(&session, &given.compare);
+            }
+            compare::run(&session, &given.compare)
         }
         Command::Recover(given) => recover::run(
             &plain(&given.compare.store, &Vec::from_iter(&given.compare.nodes))?,

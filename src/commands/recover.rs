@@ -29,7 +29,7 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LossArgs, one_of};
 use crate::ui::nodes::{Given, Home, Located, Stored};
-use crate::ui::quote::{group_flag, quoted, quoted_path};
+use crate::ui::quote::{quoted, quoted_path};
 use crate::ui::report::Paint;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::{Answer, Session};
@@ -139,6 +139,7 @@ fn recover_from(
             comparison.as_mut(),
             arguments.member.as_ref(),
             arguments.voters.map(usize::from),
+            arguments.compare.members(),
         )?
         && !comparison.as_ref().is_some_and(|found| plan.is_optional_for_recovery(found))
     {
@@ -273,7 +274,7 @@ fn refuse_file_without_log(session: &Session, arguments: &Recover, nodes: &[Give
             session.fs.metadata(&node.name).is_ok_and(|found| found.kind == FileKind::File);
         if is_file && failure.kind == Kind::Unsupported && failure.advice.is_none() {
             let message = format!("{} has no log from which to recover", words::path(&node.name));
-            let group = group_flag(arguments.compare.group.chosen().as_ref());
+            let group = arguments.compare.flags();
             let step = Step::both(
                 "to see the next step for these files",
                 location::command_on_all("compare", &arguments.compare.nodes, &group),
@@ -388,7 +389,7 @@ fn refused(why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> 
         Refusal::NoLog => Kind::NotFound,
         _ => Kind::Refused,
     };
-    let group = group_flag(arguments.compare.group.chosen().as_ref());
+    let group = arguments.compare.flags();
     Failure::new(kind, why.to_string()).hints([match why {
         Refusal::UnknownMember { .. } => Step::say("specify the node's member id: --member ID"),
         Refusal::NoSuchMember { .. } => Step::say(

@@ -1,5 +1,6 @@
 //! `repair`: fixes a damaged node, or copies the readable parts of its log to a new store.
 
+mod grants;
 mod in_place;
 mod new_log;
 mod opening;
@@ -33,6 +34,14 @@ pub struct Arguments {
     /// Apply only the fix with this name, as verify prints it
     #[arg(long, value_name = "NAME", conflicts_with_all = ["out", "from"], hide_short_help = true)]
     pub remedy: Option<String>,
+    /// For a restored cluster on openraft and redb: keep the old leader from resuming without an election
+    ///
+    /// Stop all nodes, and run this on each of them. It marks the vote of each group as not granted, and
+    /// changes nothing else. A group with a pending change of members keeps its grant, and the exit code is
+    /// then 3.
+    #[arg(long, requires = "in_place", hide_short_help = true)]
+    #[arg(conflicts_with_all = ["out", "remedy", "member", "base", "sole_voter", "from", "allow_loss"])]
+    pub withdraw_grants: bool,
     #[arg(long, shared = shared_flags::MEMBER, conflicts_with = "out", hide_short_help = true)]
     pub member: Option<String>,
     #[command(flatten)]
@@ -56,6 +65,7 @@ pub fn run(session: &Session, arguments: &Arguments) -> Result<Exit> {
         let session = &session.reach_own_files(&arguments.source, &options, refusal)?;
         match &arguments.out {
             Some(out) => new_log::write(session, arguments, out, answer),
+            None if arguments.withdraw_grants => grants::withdraw(session, arguments, answer),
             None => in_place::repair(session, arguments, answer),
         }
     })

@@ -596,6 +596,10 @@ pub fn for_compare(error: compare::Error, context: &Context) -> Box<Failure> {
         compare::Error::NoSuchField { .. } => Failure::new(Kind::Usage, message).hint(
             "fields are term, kind, payload, extensions, appended-at, snapshot, state, state:KEY",
         ),
+        compare::Error::Members(_) => {
+            Failure::new(Kind::Refused, words::escaped_except_backslashes(&message))
+                .hint("correct the file, and run this command again")
+        }
         compare::Error::Cancelled => Failure::cancelled(context.signal_exit),
     }
 }

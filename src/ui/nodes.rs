@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::archive::FileReader;
+use crate::compare::few_groups::Grouping;
 use crate::compare::nodes::{ClusterStatus, Compared, Untold, UntoldKind};
 use crate::compare::summary::{BYTES_MAX, NoSummary, Summary};
 use crate::store::embedded::records_only_tables;
@@ -305,6 +306,34 @@ impl Session {
             _ => None,
         });
         share_layout(logs.collect(), &self.open_options())
+    }
+
+    /// Names the group of each node that has a single table such as `log_3`, if the other `nodes` show that
+    /// this is a group. The operator's choice of tables wins.
+    pub fn share_group_pattern(&self, nodes: &mut [Given]) -> Result<()> {
+        let mut options = self.open_options();
+        if options.redb.logs_table.is_some() || options.redb.layout.is_some() {
+            return Ok(());
+        }
+        let groupings = Vec::from_iter(nodes.iter().map(|node| match &node.read {
+            Ok(Stored::Opened(opened)) => Grouping::of_store(opened.store.as_ref()),
+            Ok(Stored::Summary(summary)) => Grouping::of_summary(summary),
+            Err(_) => Grouping::default(),
+        }));
+        let Some(pattern) = Grouping::pattern_of(&groupings) else { return Ok(()) };
+        options.redb.group_pattern = Some(pattern.clone());
+        for (node, grouping) in nodes.iter_mut().zip(groupings) {
+            let Some(group) = grouping.lone_group(&pattern) else { continue };
+            match (&mut node.read, &node.reached) {
+                (Ok(Stored::Summary(summary)), _) => summary.name_lone_group(&group),
+                (Ok(Stored::Opened(opened)), Some(reached)) => {
+                    **opened =
+                        reached.open(&reached.path, &mut source_at(&reached.path), &options)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Opens a node and describes it. From then on, this session sees the files in its backup.

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::backup::Foreign;
+use crate::compare::members_file::MembersFile;
 use crate::compare::nodes::{Comparison, ShardedRecovery};
 use crate::model::IndexRange;
 use crate::store::unused_name;
@@ -113,6 +114,7 @@ impl Session {
         comparison: Option<&mut Comparison>,
         member: Option<&String>,
         voters: Option<usize>,
+        members: Option<&MembersFile>,
     ) -> Result<Option<Plan>> {
         // A repair needs stopped servers, and `verify --live` prints the steps for a damaged node.
         if nodes.iter().any(|node| node.is_partly_changed() || node.is_live_copy) {
@@ -132,6 +134,7 @@ impl Session {
             backups: Vec::new(),
             summaries: Vec::new(),
             voters,
+            members,
             subjects,
         };
         let mut are_all_known = true;

@@ -124,7 +124,7 @@ fn undecoded_text(value: &Spanned<DeValue<'_>>) -> Option<usize> {
 }
 
 /// The error for the line that has the byte at `offset`.
-fn in_line(text: &str, offset: usize, what: &str) -> String {
+pub(crate) fn in_line(text: &str, offset: usize, what: &str) -> String {
     let number = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
     let line = shortened(text.lines().nth(number).unwrap_or_default().trim(), VALUE_CHARS_MAX);
     let escape = |character: char| {

@@ -200,7 +200,7 @@ pub struct Journal {
     /// 0.5.0 record neither this nor the next; see [`Journal::is_conversion`].
     #[serde(default)]
     pub converts: Option<bool>,
-    /// The last entry of each group after a change that has lost entries, or has conditions.
+    /// The last entry of each group after a restore, or after a change that has lost entries or has conditions.
     #[serde(default)]
     pub ends: Option<Vec<GroupEnd>>,
     /// See [`Journal::needs_leader`].
@@ -218,6 +218,12 @@ impl Journal {
     /// Whether the change has converted or compacted the log.
     pub fn is_conversion(&self) -> bool {
         self.converts.unwrap_or(["compact", "migrate", "runbook"].contains(&self.command.as_str()))
+    }
+
+    /// Whether the change has left the node without entries that it may once have had. A restore onto an
+    /// empty disk loses none, but does that too.
+    pub fn has_gone_back(&self) -> bool {
+        self.loses_entries || self.command == "restore"
     }
 
     /// Whether one of several voters must stay out of elections until a leader has sent it entries.

@@ -14,6 +14,7 @@ use crate::store::journal::resolved;
 use crate::store::open::app_files::is_same_place;
 use crate::store::{Format, Input, OpenStore, Recognised};
 use crate::ui::changing::InPlace;
+use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::report::migration::Migrated;
@@ -63,6 +64,10 @@ pub(super) fn in_place(
         conversion.with_recorded_state(original.session.fs.as_ref(), &original.opened);
     if let Some(file) = &job.other_tables_to {
         other_tables::new_file(session, job, file)?;
+    }
+    if job.is_strict {
+        let named = conversion.request.refuse_unnamed_group((&original.opened).into());
+        named.map_err(|error| errors::for_store(error, &session.context(path)))?;
     }
     let planned = node
         .at_gate(Losses::NONE, |gate, lease, _| conversion.plan(&gate, lease, &original.opened))?;

@@ -70,9 +70,13 @@ fn refusal(
             let say = if comparison.is_sharded() {
                 "give the number of voters of each group, including the lost ones"
             } else {
-                "leave out any learner, and give the number of voters, including the lost ones"
+                "if all these nodes are voters, give the number of voters, including the lost ones"
             };
             let mut hints = vec![Step::both(say, command)];
+            if !comparison.is_sharded() {
+                hints.push(Step::say("otherwise give the members, and leave out no node: a learner may have the latest writes"));
+                hints.extend(compare::members::steps(session, &arguments.compare));
+            }
             if !steps.is_empty() {
                 hints.push(Step::say("if these are all the voters, no recovery is needed, but the order in which they start matters"));
                 hints.extend(steps);
@@ -80,13 +84,16 @@ fn refusal(
             Failure::new(Kind::Refused, NoRestart::UnknownVoters.to_string()).hints(hints)
         }
         NoRecovery::NotNeededIfAllVote => {
-            let mut why =
-                "no recovery is needed if all these nodes are voters: leave out any learner"
-                    .to_owned();
+            let why = "no recovery is needed if all these nodes are voters in their groups. If one is a learner \
+                or was removed, give the members, and leave out no node: it may have the latest writes";
+            let mut hints = compare::members::steps(session, &arguments.compare);
             if !steps.is_empty() {
-                why += ". Do not start them together, but follow these steps";
+                hints.push(Step::say(
+                    "if all are voters, do not start them together, but follow these steps",
+                ));
+                hints.extend(steps);
             }
-            Failure::new(Kind::Refused, why).hints(steps)
+            Failure::new(Kind::Refused, why).hints(hints)
         }
         NoRecovery::NeedsOnlyOrder => Failure::new(
             Kind::Refused,
@@ -95,6 +102,11 @@ fn refusal(
         .hints(steps),
         NoRecovery::DoubtWithOrder(why) => {
             Failure::new(Kind::Refused, why.to_string()).hints(steps)
+        }
+        NoRecovery::OfApplication(why @ NoRestart::UnknownRoles { .. }) => {
+            Failure::new(Kind::Refused, why.to_string())
+                .hint("keep all nodes stopped, and do not empty any of them")
+                .hints(compare::members::steps(session, &arguments.compare))
         }
         NoRecovery::OfApplication(why) => {
             Failure::new(Kind::Refused, why.to_string()).hints(steps_after(&why))

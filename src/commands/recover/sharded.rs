@@ -39,6 +39,12 @@ fn text(recovery: &ShardedRecovery, paint: Paint) -> String {
             list(&recovery.without_quorum)
         );
     }
+    if !recovery.without_members.is_empty() {
+        text += &format!(
+            "lost   perhaps writes that only the lost voters had, in {} with unknown members\n",
+            groups(&recovery.without_members)
+        );
+    }
     if !recovery.without_copy.is_empty() {
         text += &format!(
             "lost   all data of {} with no copy left: {}\n",

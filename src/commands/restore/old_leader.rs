@@ -53,7 +53,8 @@ pub(super) fn report(notes: Vec<Finding>, answer: &mut Answer<RestoreResult>) {
         answer.text += &format!("note: {}\n", causes::sentence(note, Path::new("")));
     }
     if !answer.is_plan {
-        let say = "if the cluster has other nodes, pass all nodes to `raftlog compare` before you start any, and follow its start order";
+        let say = "if the cluster has other nodes, start none yet. On redb, run `raftlog repair DIR --in-place \
+            --withdraw-grants` on each. Then pass all nodes to `raftlog compare`, and follow its start order";
         answer.next.0.insert(0, Step::say(say));
     }
     answer.findings.extend(notes);

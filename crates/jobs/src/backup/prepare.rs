@@ -20,6 +20,7 @@ use crate::backup::{Error, Request, Stop, plain_copy};
 use crate::event::Observer;
 use crate::live;
 use crate::model::IoError;
+use crate::node::is_drained;
 use crate::store::detect::has_names_of_node;
 use crate::store::target::Target;
 use crate::store::{OpenError, Recognised, StoreError};
@@ -140,7 +141,8 @@ fn packs_files_only(
     // A directory with the file names of a node has always been packed without the option, and
     // nightly jobs rely on that.
     let is_named_like_node = || !is_described && has_names_of_node(real.as_ref(), path);
-    if !is_requested && !is_named_like_node() {
+    let has_no_groups = || !is_described && is_drained(real.as_ref(), path);
+    if !is_requested && !is_named_like_node() && !has_no_groups() {
         return Ok(false);
     }
     match has_no_readable_log(real, clock, path, &request.options.open) {

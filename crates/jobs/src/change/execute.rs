@@ -126,8 +126,7 @@ impl Lease<'_> {
             keeps_elsewhere: change.keep_in.is_some(),
             loses_entries: change.losses.entries,
             converts: Some(change.converts),
-            ends: (change.losses.entries || !change.conditions.is_empty())
-                .then(|| change.ends.clone()),
+            ends: change.may_go_back().then(|| change.ends.clone()),
             needs_leader: Some(change.needs_leader),
             position: change.position.clone(),
             redb_layout: change.redb_layout.clone(),

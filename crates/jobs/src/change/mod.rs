@@ -202,6 +202,13 @@ impl Change {
         &self.later_files
     }
 
+    /// Whether the node may afterwards lack entries that it once had, even if its present files lose none.
+    fn may_go_back(&self) -> bool {
+        self.losses.entries
+            || !self.conditions.is_empty()
+            || matches!(self.lineage, Lineage::Backup { .. })
+    }
+
     /// Where the new files come from.
     pub fn lineage(&self) -> &Lineage {
         &self.lineage

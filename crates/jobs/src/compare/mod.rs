@@ -31,8 +31,12 @@
 pub mod addresses;
 #[doc(hidden)]
 pub mod covered_hole;
+#[doc(hidden)]
+pub mod few_groups;
 mod fields;
 mod group;
+#[doc(hidden)]
+pub mod members_file;
 pub mod nodes;
 mod outline;
 #[doc(hidden)]
@@ -154,6 +158,10 @@ pub enum Error {
         /// The name that was given.
         name: String,
     },
+    /// The members that the operator has given do not fit the nodes.
+    #[doc(hidden)]
+    #[error("the members file does not fit these nodes: {0}")]
+    Members(String),
     /// The operator stopped the comparison.
     #[error("cancelled")]
     Cancelled,

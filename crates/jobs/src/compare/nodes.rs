@@ -13,6 +13,7 @@ mod ahead;
 mod backups;
 mod comparison;
 pub(crate) mod empty_voters;
+mod given_members;
 mod histories;
 mod left_out;
 mod lost_commits;
@@ -51,8 +52,10 @@ pub use status::{ClusterStatus, Concern};
 pub use subject::Compared;
 
 use crate::compare::group::Side;
+use crate::compare::members_file::MembersFile;
 use crate::compare::nodes::ahead::GroupsAhead;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
+use crate::compare::nodes::given_members::{NodeToCompare, Template};
 use crate::compare::nodes::histories::{Fork, Histories};
 use crate::compare::nodes::merge::LogMerge;
 use crate::compare::nodes::shards::{Shard, Shards};
@@ -350,6 +353,7 @@ pub enum ConflictKind {
 pub(crate) fn compare_nodes(
     nodes: &[Entrant<'_>],
     group: Option<&GroupId>,
+    members: Option<&MembersFile>,
     wording: Option<Wording>,
     observer: &mut dyn Observer,
 ) -> Result<Comparison, Error> {
@@ -396,7 +400,15 @@ pub(crate) fn compare_nodes(
         *reason = reason.take().or(found);
     }
     // Until here, an id that is no member's has still told a node from its copy.
+    if let Some(members) = members {
+        given_members::identify(members, &mut to_compare(nodes, &mut contents, &left_out))?;
+    }
     let has_replica_ids = drop_contradicted_ids(&mut contents, &left_out);
+    let mut absent_groups = Vec::new();
+    if let Some(members) = members {
+        let mut compared = to_compare(nodes, &mut contents, &left_out);
+        absent_groups = given_members::apply(members, &mut compared, has_replica_ids)?;
+    }
     let mut comparison = loop {
         let all = nodes.iter().zip(&contents).zip(&left_out).enumerate();
         let compared = all.filter(|(_, (_, reason))| reason.is_none());
@@ -433,6 +445,10 @@ pub(crate) fn compare_nodes(
         }
     };
     comparison.superseded_backups = superseded_backups;
+    comparison.outcome.findings.extend(given_members::warning_of_absent(&absent_groups));
+    if let Some(shards) = &mut comparison.shards {
+        shards.absent_groups = absent_groups;
+    }
     // Nothing is in doubt once the entries show a conflict.
     if let Some(doubt) = doubt.filter(|_| comparison.serious_conflict().is_none()) {
         comparison.outcome.findings.push(Finding::note(Code::UNCHECKED, doubt.clone()));
@@ -455,6 +471,21 @@ pub(crate) fn compare_nodes(
         Some(NodeView::left_out(node, content.as_ref(), reason?))
     }));
     Ok(comparison)
+}
+
+/// The nodes that are not left out.
+fn to_compare<'n>(
+    nodes: &[Entrant<'n>],
+    contents: &'n mut [Option<NodeState>],
+    left_out: &[Option<LeftOut>],
+) -> Vec<NodeToCompare<'n>> {
+    let mut compared = Vec::new();
+    for ((node, content), reason) in nodes.iter().zip(contents).zip(left_out) {
+        if let (Some(state), None) = (content, reason) {
+            compared.push(NodeToCompare { path: node.path, state });
+        }
+    }
+    compared
 }
 
 fn identify_applications(nodes: &[Entrant<'_>], contents: &mut [Option<NodeState>]) {
@@ -514,6 +545,17 @@ impl ComparedNode<'_> {
         self.content.damage.with_code(Code::DAMAGE) > 0
     }
 
+    /// Whether its log of `group` still ends where a restore or a repair has left it.
+    fn is_shortened(&self, group: &GroupId) -> bool {
+        let Some((term, index)) = self.content.log(group).and_then(node::Log::recency) else {
+            return false;
+        };
+        let found =
+            self.shortened_to.binary_search_by(|cut| cut.group.as_deref().cmp(&group.name()));
+        let cut = found.ok().and_then(|position| self.shortened_to.get(position));
+        cut.is_some_and(|cut| cut.term == term.0 && cut.index == index.0)
+    }
+
     /// A group whose name is lost is one of the others, and no node lacks it.
     fn groups(&self) -> impl Iterator<Item = &GroupId> {
         let has_lost_records = self.has_lost_records();
@@ -551,6 +593,7 @@ fn compare_logs(
     let mut ordered_groups = Vec::new();
     let mut of_application = Vec::new();
     let mut shards = Vec::new();
+    let mut template = Template::of(nodes);
     let mut has_all_members = !groups.is_empty();
     let is_sharded = nodes.iter().any(|node| node.has_replica_ids)
         || application::is_sharded(&Vec::from_iter(nodes.iter().map(|node| node.content)));
@@ -590,6 +633,11 @@ fn compare_logs(
                 merge.keep_lanes(&positions);
                 members =
                     node::Cluster::of_nodes(taking_part.iter().map(|node| node.content), group);
+            }
+            let live = taking_part.iter().enumerate().filter(|(_, node)| node.is_live);
+            members.live_copies = live.map(|(position, _)| position).collect();
+            if members.is_application && members.membership.is_none() {
+                template.ask_for(group, nodes);
             }
             has_all_members &= without_groups::are_all_members(group, &members, positions.len());
             let (mut views, mut verdict, joint) = judge(&taking_part, &members, group, merge);
@@ -637,6 +685,7 @@ fn compare_logs(
     if !is_sharded && let Some(application) = &application {
         unknown_members::object(nodes, application, &cluster, &mut objections);
     }
+    old_leaders::offer_withdrawal(&ordered_groups, &mut objections);
     let mut unreadable = sides.iter().any(|side| side.unreadable);
     let (mut findings, mut sides) = (Findings::default(), sides.into_iter());
     for node in nodes {
@@ -705,6 +754,7 @@ fn compare_logs(
         doubt_about_history: None,
         application,
         shards,
+        template,
         has_all_members,
         group_counts: nodes
             .iter()

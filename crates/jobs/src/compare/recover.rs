@@ -357,6 +357,9 @@ pub struct Plan {
     /// cannot be listed.
     #[serde(default)]
     pub groups_without_copy: Vec<String>,
+    /// Of several groups, those whose members are unknown. They may have lost their quorum too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups_without_members: Vec<String>,
     /// The steps of `recovery`, each with what carries it out.
     #[serde(skip)]
     pub steps: Vec<RecoveryStep>,
@@ -371,6 +374,7 @@ impl Plan {
             survivors: Vec::new(),
             groups_without_quorum: Vec::new(),
             groups_without_copy: Vec::new(),
+            groups_without_members: Vec::new(),
             steps: Vec::new(),
         }
     }
@@ -390,6 +394,7 @@ impl Plan {
             survivors: sharded.survivors.clone(),
             groups_without_quorum: sharded.without_quorum.clone(),
             groups_without_copy: sharded.without_copy.clone(),
+            groups_without_members: sharded.without_members.clone(),
             ..Plan::of(recovery)
         }
     }

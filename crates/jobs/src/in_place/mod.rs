@@ -28,6 +28,7 @@
 
 mod amended_copy;
 mod answering;
+mod grants;
 mod plan;
 mod retirement;
 mod two_logs;
@@ -54,6 +55,8 @@ use crate::vfs::{Clock, Fs};
 
 #[doc(inline)]
 pub use crate::change::{Changed, Effect};
+#[doc(hidden)]
+pub use grants::Withdrawal;
 #[doc(hidden)]
 pub use plan::{IMPORT_INSTEAD, Planned, conditions};
 #[doc(hidden)]

@@ -1,9 +1,10 @@
-//! The notes for a conversion that may take only one of the groups of a node.
+//! A conversion that may take only one of the groups of a node, or may leave its only group without a name.
 
+use crate::migrate::Request;
 use crate::model::GroupId;
 use crate::store::embedded::{RedbPlace, records_only_tables};
 use crate::store::redb::possible_logs;
-use crate::store::{Format, Store, quoted};
+use crate::store::{Format, Input, Store, StoreError, quoted};
 use crate::vfs::Fs;
 
 /// How many tables of other groups a note lists.
@@ -78,6 +79,35 @@ pub(super) fn note(source: &dyn Store) -> Option<String> {
          (`open_groups`) will not start on it, and needs a conversion with --redb-group-pattern {}",
         quoted(pattern.as_ref())
     ))
+}
+
+#[doc(hidden)]
+impl Request {
+    /// Refuses a conversion to FastLog whose only table may be one of many groups, unless the request says what
+    /// that table is. An application with many groups would not start on the result.
+    ///
+    /// # Errors
+    /// `Refused`, with both answers.
+    pub fn refuse_unnamed_group(&self, source: Input<'_>) -> Result<(), StoreError> {
+        let is_answered = self.redb.logs_table.is_some() || self.redb.layout.is_some();
+        if self.to != Format::FastLog || is_answered {
+            return Ok(());
+        }
+        let Some((table, pattern)) = numbered_log(source.store) else { return Ok(()) };
+        Err(StoreError::Refused {
+            path: source.description.store.clone(),
+            what: format!(
+                "the only log is in the table {table}, and raftlog cannot tell whether that number is the \
+                 name of a group"
+            ),
+            next_step: format!(
+                "if the application has many groups, add --redb-group-pattern {}. If it has only one, add \
+                 --redb-logs-table {}",
+                quoted(pattern.as_ref()),
+                quoted(table.as_ref())
+            ),
+        })
+    }
 }
 
 /// See [`RedbPlace::numbered_log`].

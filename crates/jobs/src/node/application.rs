@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{EntryKind, IndexRange};
+use crate::model::{EntryKind, GroupId, IndexRange, LogId};
 use crate::node::election::Given;
 use crate::node::{Log, Membership, NodeState};
 use crate::store::embedded::{EntryForm, Marks, recorded_node_id};
@@ -111,6 +111,16 @@ pub(super) fn current_membership(nodes: &[Given<'_>]) -> Option<Membership> {
         }
     }
     logs().all(|log| log.recency() <= reached).then(|| newest.clone())
+}
+
+/// For a log of `node` with unknown members: the earliest entry from which they have certainly not changed.
+pub(crate) fn start_of_last_membership(node: &NodeState, group: &GroupId) -> Option<LogId> {
+    let log = node.log(group)?;
+    let (term, index) = log.recency()?;
+    match log.state.compacted {
+        Some(purged) if has_no_change(&Given { node, log: Some(log) }) => Some(purged),
+        _ => Some(LogId { index, term }),
+    }
 }
 
 /// Whether none of the node's entries can change the members.

@@ -36,6 +36,8 @@ pub struct Cluster {
     has_all_voters: bool,
     /// Whether an unidentified node has older voters, and may or may not be one of them.
     has_nameless_rival: bool,
+    /// The nodes that were copied while they ran.
+    pub(crate) live_copies: BTreeSet<usize>,
 }
 
 /// Why a node cannot lead, no matter who votes for it.
@@ -113,6 +115,7 @@ impl Cluster {
             hidden_nonvoters: 0,
             has_all_voters: false,
             has_nameless_rival: false,
+            live_copies: BTreeSet::new(),
         };
         if cluster.is_application {
             let possible = cluster
@@ -357,6 +360,14 @@ impl Cluster {
         self.nodes.iter().filter_map(|node| node.committed).max()
     }
 
+    /// The committed entry that `node` must have in order to lead. Running nodes are copied in turn, so a learner
+    /// that is copied last is ahead of every voter, although a majority of them had its entries first.
+    fn committed_before(&self, node: usize) -> Option<LogIndex> {
+        let is_live = self.live_copies.contains(&node);
+        let witnesses = (0..self.nodes.len()).filter(|other| !is_live || self.is_voter(*other));
+        witnesses.filter_map(|other| self.nodes.get(other)?.committed).max()
+    }
+
     /// Whether the given nodes are a majority of the members in their logs, and can start. If so,
     /// the cluster can continue once every `peers.json` is removed.
     pub(crate) fn can_go_on_without_peers_json(&self) -> bool {
@@ -397,7 +408,7 @@ impl Cluster {
         if !facts.gaps.is_empty() {
             return Some(Hindrance::Gaps(facts.gaps.clone()));
         }
-        let committed = self.committed()?;
+        let committed = self.committed_before(node)?;
         let is_behind = facts.recency.map(|(_, index)| index) < Some(committed);
         is_behind.then_some(Hindrance::Behind(committed))
     }

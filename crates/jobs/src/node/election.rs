@@ -116,7 +116,10 @@ impl<'e> Electorate<'e> {
             membership,
             non_voters: membership.map(|newest| non_voters(newest, logs())).unwrap_or_default(),
             voter_count: voters.collect::<BTreeSet<_>>().len(),
-            likely_ids: given.iter().map(|given| member_id(given.node, memberships())).collect(),
+            likely_ids: given
+                .iter()
+                .map(|given| given.id_from_operator().or(member_id(given.node, memberships())))
+                .collect(),
             ids: Vec::new(),
             copies_max: 0,
         };
@@ -181,7 +184,11 @@ impl<'e> Electorate<'e> {
     }
 
     /// Whether the node is certainly the member `id`.
-    fn is_certain(&self, Given { node, log }: Given<'_>, id: &str) -> bool {
+    fn is_certain(&self, given: Given<'_>, id: &str) -> bool {
+        if given.id_from_operator().is_some() {
+            return true;
+        }
+        let Given { node, log } = given;
         // An application has nothing better than names, and they count only if all of them fit.
         if is_application(self.given) {
             return node
@@ -204,6 +211,9 @@ impl<'e> Electorate<'e> {
     /// Whether the node has entries, and nothing says which member it is. A node whose log lists only
     /// one member is assumed to be that member, unless this gives several nodes the same id.
     fn is_unidentified(&self, given: Given<'_>) -> bool {
+        if given.id_from_operator().is_some() {
+            return false;
+        }
         let Some(identity) = &given.node.identity else { return given.has_entries() };
         let all = self.given.iter().filter_map(|other| other.node.identity.as_ref());
         given.has_entries()
@@ -344,6 +354,10 @@ pub(super) fn is_application(nodes: &[Given<'_>]) -> bool {
 }
 
 impl Given<'_> {
+    fn id_from_operator(self) -> Option<String> {
+        self.log?.given_id.clone()
+    }
+
     fn has_entries(self) -> bool {
         self.log.and_then(Log::recency).is_some()
     }

@@ -155,6 +155,8 @@ impl LogReader {
             founders,
             membership: if is_current_known { memberships.next() } else { None },
             earlier: memberships.collect(),
+            last_configuration: self.membership_entries.last_full(),
+            given_id: None,
             snapshots_in_view: snapshots.is_some_and(|snapshots| snapshots.is_location_known()),
         })
     }

@@ -122,6 +122,10 @@ impl MembershipEntries {
         }
     }
 
+    pub(super) fn last_full(&self) -> Option<LogIndex> {
+        self.full.last().copied()
+    }
+
     /// Whether an entry after the membership at `index` may be a membership that raftlog cannot decode.
     fn may_be_replaced(
         &self,

@@ -21,6 +21,7 @@ pub(crate) mod resuming;
 mod snapshots;
 mod start;
 mod state_end;
+mod stateless;
 pub(crate) mod tail;
 mod terms;
 mod times;
@@ -33,6 +34,7 @@ use crate::model::{Code, EntryHead, Finding, Findings, GroupId, Server, Severity
 use crate::store::servers::{Advisor, owner_of_keys};
 use crate::store::{Input, Level, Owner, StateMark, StoreError};
 use reader::Purpose;
+use resuming::Grant;
 
 pub use crate::store::servers::{Log, Membership};
 pub use cluster::Cluster;
@@ -48,6 +50,9 @@ pub use resuming::notes_on_old_leader;
 pub(crate) use snapshots::{changed_values, check_snapshots};
 pub(crate) use start::LOST_ID;
 pub(crate) use state_end::StateEnd;
+pub(crate) use stateless::has_no_state;
+#[doc(hidden)]
+pub use stateless::is_drained;
 pub(crate) use terms::Terms;
 
 /// Formats a group for an error message: `group "a"` or `unnamed group`.
@@ -114,14 +119,19 @@ pub(crate) struct Keys {
     pub has_hex_votes: bool,
     /// The groups whose vote lets a leader of openraft resume. `None` if a summary does not record them.
     pub resumable: Option<BTreeSet<GroupId>>,
+    /// Those of them whose grant raftlog can withdraw, if the log is in redb.
+    pub withdrawable: BTreeSet<GroupId>,
 }
 
 impl Keys {
     pub(crate) fn of(logs: &[Log]) -> Keys {
         let with_keys = logs.iter().filter(|log| !log.state.stable.is_empty());
-        let resumable = logs.iter().filter(|log| resuming::lets_leader_resume(&log.state));
+        let resumable =
+            Vec::from_iter(logs.iter().filter(|log| resuming::lets_leader_resume(&log.state)));
+        let withdrawable = resumable.iter().filter(|log| matches!(Grant::of(log), Grant::Known(_)));
         Keys {
-            resumable: Some(resumable.map(|log| log.group.clone()).collect()),
+            resumable: Some(resumable.iter().map(|log| log.group.clone()).collect()),
+            withdrawable: withdrawable.map(|log| log.group.clone()).collect(),
             groups: with_keys.map(|log| log.group.clone()).collect(),
             has_hex_votes: logs.iter().any(|log| {
                 owner_of_keys(&log.state).is_some_and(|owner| owner.members.has_hex_votes)
@@ -230,6 +240,11 @@ impl NodeState {
     /// The log of `group`.
     pub(crate) fn log(&self, group: &GroupId) -> Option<&Log> {
         self.logs.get(self.logs.binary_search_by(|log| log.group.cmp(group)).ok()?)
+    }
+
+    pub(crate) fn log_mut(&mut self, group: &GroupId) -> Option<&mut Log> {
+        let position = self.logs.binary_search_by(|log| log.group.cmp(group)).ok()?;
+        self.logs.get_mut(position)
     }
 
     /// Whether the server created a new, empty log next to an old snapshot, and so forgot its vote

@@ -10,13 +10,62 @@ use std::fmt;
 use std::path::Path;
 
 use crate::event::Observer;
-use crate::model::{Candidate, Code, Finding, GroupId, LogState, Severity, Term};
+use crate::model::{Candidate, Code, Finding, GroupId, LogState, Severity, StableMap, Term};
 use crate::node::{Log, Membership, NodeState};
-use crate::store::embedded::Marks;
+use crate::store::embedded::{EntryForm, Marks, RustLibrary, uncommitted_end};
 use crate::store::{Input, Level, StoreError};
 
-pub(super) fn lets_leader_resume(state: &LogState) -> bool {
+pub(crate) fn lets_leader_resume(state: &LogState) -> bool {
     Marks::of(state).is_some_and(|marks| marks.lets_leader_resume())
+}
+
+/// Whether the grant in the vote of a group can be withdrawn.
+pub(crate) enum Grant {
+    /// The vote has none.
+    Absent,
+    /// It can, and the group then has these records.
+    Known(StableMap),
+    /// It must stay, because the old leader may be the only node that can finish a change of members.
+    Needed,
+    /// It must stay, because an uncommitted entry that raftlog cannot decode may be such a change.
+    MaybeNeeded,
+    /// raftlog cannot read the flag in the vote.
+    Unknown,
+}
+
+impl Grant {
+    pub fn of(log: &Log) -> Grant {
+        let Some(marks) = Marks::of(&log.state) else { return Grant::Absent };
+        let is_unused = log.state.hard.term.is_none() && log.recency().is_none();
+        if is_unused
+            || marks.library() == Some(RustLibrary::RaftRs)
+            || marks.is_vote_granted() == Some(false)
+        {
+            return Grant::Absent;
+        }
+        if is_changing_members(log) {
+            return Grant::Needed;
+        }
+        let Some(records) = marks.records_without_grant() else { return Grant::Unknown };
+        let shows_kinds = EntryForm::of(&log.state).is_some_and(|form| form.shows_kinds);
+        if !shows_kinds && uncommitted_end(&log.state).is_some() {
+            return Grant::MaybeNeeded;
+        }
+        Grant::Known(records)
+    }
+}
+
+fn is_changing_members(log: &Log) -> bool {
+    let Some(uncommitted) = uncommitted_end(&log.state) else { return false };
+    if log.last_configuration.is_some_and(|index| uncommitted.contains(index)) {
+        return true;
+    }
+    // Without a commit index, an earlier entry may be uncommitted too. That matters if it removes the leader.
+    let Some(members) = log.membership.as_ref().filter(|_| log.state.hard.commit.is_none()) else {
+        return false;
+    };
+    let Some(leader) = OldLeader::in_vote(log).and_then(|leader| leader.id) else { return false };
+    members.voter_sets().iter().any(|voters| !voters.contains(leader.as_str()))
 }
 
 /// The leader that a stored vote names.

@@ -80,7 +80,7 @@ fn contradiction(
     if subjects.len() < 2 {
         return Ok(None);
     }
-    let comparison = match Comparison::with_wording(fs, subjects, None, None, observer) {
+    let comparison = match Comparison::with_wording(fs, subjects, None, None, None, observer) {
         Ok(comparison) => comparison,
         Err(error) if error.is_stop() => return Err(StoreError::Stopped),
         Err(error) => return Ok(Some(format!("the salvaged logs cannot be compared: {error}"))),

@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::assess;
+use crate::compare::members_file::MembersFile;
 use crate::compare::nodes::empty_voters::Restart;
 use crate::compare::nodes::{
     Compared, Comparison, ConflictKind, LeftOutKind, NoRestart, NodeView, Standing, WhyNot,
@@ -54,6 +55,8 @@ pub struct Planner<'p> {
     pub summaries: Vec<PathBuf>,
     /// The number of voters, if the operator has stated it.
     pub voters: Option<usize>,
+    /// The members, if the operator has given them.
+    pub members: Option<&'p MembersFile>,
     /// All of these, as they were compared.
     pub subjects: &'p [(&'p str, Result<Compared<'p>, &'p str>)],
 }
@@ -287,6 +290,7 @@ impl Planner<'_> {
             self.fs.as_ref(),
             &subjects,
             Some(&verdict.group),
+            self.members,
             None,
             observer,
         ) {

@@ -9,12 +9,12 @@ use crate::deleted_files::stores_in_use;
 use crate::event::Observer;
 use crate::live;
 use crate::model::GroupId;
+use crate::node::has_no_state;
 use crate::source::NamedSource;
-use crate::store::open::app_files::has_no_tables;
 use crate::store::{Found, Level, OpenOptions, target};
 use crate::verify::check::{Check, holds_directory};
 use crate::verify::{Answer, Problem, Report};
-use crate::vfs::{Clock, Fs, is_file_system_folder};
+use crate::vfs::{Clock, Fs};
 
 /// A check as an operator asks for it.
 #[derive(Clone, Debug)]
@@ -82,7 +82,7 @@ impl Request {
                 let problem = Some(Problem::UnfinishedRestore(unfinished_restore));
                 return Report { problem, ..Report::default() };
             }
-            if has_never_run(fs.as_ref(), path) {
+            if has_no_state(fs.as_ref(), path) {
                 return Report { is_unused: true, ..Report::default() };
             }
         }
@@ -182,16 +182,4 @@ impl Request {
 /// The report before anything is read. A stream is always taken for an archive.
 fn report_of_stream() -> Report {
     Report { found: Some(Found::Archive(Vec::new())), ..Report::default() }
-}
-
-/// Whether `dir` is a directory on which no server has run yet. It may contain hidden files, empty
-/// folders, redb files without tables, and folders of the file system such as `lost+found`.
-fn has_never_run(fs: &dyn Fs, dir: &Path) -> bool {
-    let may_precede_server = |path: &PathBuf| {
-        let is_hidden =
-            path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-        let is_empty_folder = || fs.list(path).is_ok_and(|names| names.is_empty());
-        is_hidden || is_file_system_folder(fs, path) || is_empty_folder() || has_no_tables(fs, path)
-    };
-    fs.list(dir).is_ok_and(|paths| paths.iter().all(may_precede_server))
 }

@@ -291,9 +291,11 @@ pub fn has_other_data(fs: &dyn Fs, path: &Path) -> Option<bool> {
     has_other_tables(&RedbStore::open(fs, path, &RedbSchema::default(), None).ok()?).ok()
 }
 
-/// Whether `path` is an intact redb file without a table, as an application leaves it before its first commit.
-pub fn has_no_tables(fs: &dyn Fs, path: &Path) -> bool {
-    RedbFile::open(fs, path).is_ok_and(|file| file.tables.is_empty())
+/// Whether `path` is an intact redb file without a row, as an application leaves it before its first commit,
+/// or after it has removed its last group.
+pub fn has_no_rows(fs: &dyn Fs, path: &Path) -> bool {
+    let Ok(file) = RedbFile::open(fs, path) else { return false };
+    file.tables.iter().all(|table| table.definition.rows == 0)
 }
 
 /// The file format of the redb file at `path`, if it can be opened.

@@ -46,6 +46,10 @@ pub struct Log {
     pub membership: Option<Membership>,
     /// Earlier memberships that the log or the snapshot still holds, newest first.
     pub earlier: Vec<Membership>,
+    /// The last entry with a full membership, even if it does not decode. A summary does not record it.
+    pub last_configuration: Option<LogIndex>,
+    /// The node's id in this group, if the operator has given the members.
+    pub given_id: Option<String>,
     /// Whether the node's snapshot directory is known. If not, the node may have snapshots that
     /// were not found.
     pub snapshots_in_view: bool,

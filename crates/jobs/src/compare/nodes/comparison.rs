@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::compare::Error;
+use crate::compare::members_file::MembersFile;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
+use crate::compare::nodes::given_members::Template;
 use crate::compare::nodes::shards::Shards;
 use crate::compare::nodes::subject::{Compared, Entrant};
 use crate::compare::nodes::twins::twins;
@@ -47,7 +49,9 @@ pub struct Comparison {
     pub(crate) application: Option<ApplicationCluster>,
     /// Set if that application has several groups.
     pub(crate) shards: Option<Shards>,
-    /// Whether the groups have names, and the compared nodes include every member of each.
+    /// What a members file must supply.
+    pub(super) template: Template,
+    /// Whether the groups have names, and the compared nodes include every known member of each.
     pub(super) has_all_members: bool,
     /// For the path of each compared node, how many of the compared groups it has.
     #[doc(hidden)]
@@ -115,15 +119,17 @@ impl Comparison {
         wording: Wording,
         observer: &mut dyn Observer,
     ) -> Result<Comparison, Error> {
-        Comparison::with_wording(fs, nodes, group, Some(wording), observer)
+        Comparison::with_wording(fs, nodes, group, None, Some(wording), observer)
     }
 
-    /// As [`Comparison::of_nodes`]. Without a `wording`, precautions and remedies stay out of messages.
+    /// As [`Comparison::of_nodes`], with the `members` that the operator has given. Without a `wording`,
+    /// precautions and remedies stay out of messages.
     #[doc(hidden)]
     pub fn with_wording(
         fs: &dyn Fs,
         nodes: &[(&str, Result<Compared<'_>, &str>)],
         group: Option<&GroupId>,
+        members: Option<&MembersFile>,
         wording: Option<Wording>,
         observer: &mut dyn Observer,
     ) -> Result<Comparison, Error> {
@@ -150,7 +156,8 @@ impl Comparison {
             is_live: subject.is_ok_and(Compared::is_live),
             is_backup: matches!(subject, Ok(Compared::Backup { .. })),
         });
-        let mut comparison = compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)?;
+        let inputs = Vec::from_iter(inputs);
+        let mut comparison = compare_nodes(&inputs, group, members, wording, observer)?;
         comparison.is_running = nodes.iter().all(|(_, node)| matches!(node, Ok(Compared::Live(_))));
         comparison.outcome.cluster.nodes.sort_by_cached_key(|row| {
             let is_left_out = row.left_out.is_some();

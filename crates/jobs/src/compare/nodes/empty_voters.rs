@@ -42,7 +42,7 @@ pub enum NoRestart {
     #[error("the logs record that the number of voters is {0}: leave out --voters")]
     OtherVoters(usize),
     #[error(
-        "more nodes were given than the cluster has voters: leave out any learner, or correct --voters"
+        "more nodes were given than the cluster has voters: correct --voters. If some are learners, give the members with --members-file"
     )]
     TooManyNodes,
     #[error("the cluster needs a recovery only if some of these nodes are learners: {WRITE_IDS}")]
@@ -65,6 +65,11 @@ pub enum NoRestart {
          and raftlog has found no start order that prevents this in all groups{losses}"
     )]
     NoSafeOrder { groups: String, losses: String },
+    #[error(
+        "no plan is safe without the members: in {groups}, the surviving logs differ, and the files do not show \
+         which replicas vote. Empty nodes could elect an outdated or a removed one, and writes would be lost"
+    )]
+    UnknownRoles { groups: String },
     #[error("a recovery needs intact, stopped nodes, and cannot use {nodes}{losses}")]
     UnusableNodes { nodes: String, losses: String },
 }
@@ -129,8 +134,8 @@ impl ApplicationCluster {
     pub(super) fn assumption(&self) -> Option<String> {
         if !self.has_known_members() {
             return Some(
-                "these steps count every given node as a voter. If one is a learner, run this command again without \
-                 it. A learner that is ahead of all voters must start empty, and its later writes are lost"
+                "these steps count every given node as a voter. If one is a learner or was removed, run this command \
+                 again with --members-file, whose template `raftlog compare --members-template` prints"
                     .to_owned(),
             );
         }

@@ -292,7 +292,11 @@ fn proven_loss(
              gave learners or only some voters, but otherwise acknowledged writes are lost when {names} \
              run without {path}"
         );
-        Finding::note(Code::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, cluster))
+        let note = Finding::note(Code::UNCHECKED, found);
+        // No order helps a restored cluster if the keeper is a learner, and only the members can rule that out.
+        let is_restored = behind.iter().any(|holding| holding.node.is_shortened(&verdict.group));
+        let severity = if is_restored { Severity::Warning } else { Severity::Info };
+        note.as_severity(severity).with_remedy(order_of_starts(keeper, all, cluster))
     } else if proven_end.is_some() {
         verdict.majority_through = verdict.majority_through.min(Some(end));
         let found = format!(
@@ -332,7 +336,13 @@ fn order_of_starts(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster)
         let is_started = |node: &Holding<'_>| {
             others.iter().chain([&keeper]).any(|other| other.view.path == node.view.path)
         };
-        cluster.may_elect(|node| all.get(node).is_some_and(is_started))
+        // An even number of nodes suggests that one is a learner or was removed. It must not count, or the
+        // others would be a majority without the keeper.
+        let may_be_majority = cluster.membership.is_none()
+            && all.len() > 2
+            && all.len().is_multiple_of(2)
+            && (others.len() + 1) * 2 >= all.len();
+        may_be_majority || cluster.may_elect(|node| all.get(node).is_some_and(is_started))
     };
     if !cluster.is_application {
         others = others.get(..cluster.majority_size().saturating_sub(1))?.to_vec();

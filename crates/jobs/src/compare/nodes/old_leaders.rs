@@ -4,6 +4,7 @@
 //! or name shows that it is the leader, or if lost commits (R136) or a recorded restore prove an old copy.
 
 mod procedures;
+mod withdrawal;
 
 use std::path::Path;
 
@@ -14,6 +15,8 @@ use crate::model::{Code, Finding, GroupId, LogIndex, Severity, Term};
 use crate::node::resuming::OldLeader;
 use crate::node::{Cluster, Log};
 use crate::store::servers::questions::Objection;
+
+pub(super) use withdrawal::offer_withdrawal;
 
 /// A node that lacks entries which the leader in its vote has written.
 struct Suspect {
@@ -235,10 +238,8 @@ fn suspect(nodes: &[ComparedNode<'_>], position: usize, group: &GroupId) -> Opti
     if node.content.obstacle(group).is_some() {
         return None;
     }
-    let (last_term, end) = log.recency()?;
-    let is_shortened = node.shortened_to.iter().any(|cut| {
-        cut.group.as_deref() == group.name() && cut.term == last_term.0 && cut.index == end.0
-    });
+    let (_, end) = log.recency()?;
+    let is_shortened = node.is_shortened(group);
     let others = nodes.iter().enumerate();
     let with_more = others.filter(|(_, other)| has_entry_after(other, group, &leader, end));
     let (ahead, _) = with_more.max_by_key(|(other, _)| recency(nodes, *other, group))?;

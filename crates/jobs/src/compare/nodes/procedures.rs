@@ -8,6 +8,7 @@ use crate::node::NodeState;
 /// The name of the procedure that lets the node with the longest log win the election.
 pub(crate) const START_IN_ORDER: &str = "start-in-order";
 pub(super) const MEND_FIRST: &str = "mend-first";
+pub(super) const DELETE_AHEAD: &str = "delete-replicas-ahead";
 
 /// The error for a node that still has the command which the node `skipper` has replaced by a no-op.
 pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) -> Finding {

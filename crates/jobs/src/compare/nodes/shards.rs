@@ -32,6 +32,8 @@ pub(crate) struct Shards {
     groups_without_ids: Vec<Shard>,
     /// Whether the nodes have groups that were not compared.
     has_other_groups: bool,
+    /// The groups that the operator has listed, and that no node has.
+    pub(super) absent_groups: Vec<GroupId>,
 }
 
 struct Node {
@@ -56,6 +58,8 @@ pub(super) struct Shard {
     learners: usize,
     /// Whether the ids of the nodes were left out of this reading.
     ignores_ids: bool,
+    /// Whether the operator has given the id of each replica.
+    has_given_ids: bool,
 }
 
 /// A log of a group, or a member that should have one.
@@ -131,7 +135,8 @@ impl Shard {
             if log.is_none() && view.is_none() {
                 continue;
             }
-            let id = node.content.identity.as_ref().map(|identity| identity.id.clone());
+            let id_of_node = node.content.identity.as_ref().map(|identity| identity.id.clone());
+            let id = log.and_then(|log| log.given_id.clone()).or(id_of_node);
             let own = log.and_then(|log| log.membership.as_ref());
             let lists_former_members = own.is_some_and(|own| !has_only_current_members(own));
             let is_listed = id
@@ -165,6 +170,8 @@ impl Shard {
         ids::doubt_oldest_nameless(&mut replicas, learners);
         let copies = replicas.iter().filter(|replica| replica.may_vote() && replica.end.is_some());
         let copies = copies.count();
+        let mut logs = nodes.iter().filter_map(|node| node.content.log(&verdict.group));
+        let has_given_ids = logs.any(|log| log.given_id.is_some());
         // The old voters have committed the last change without the new ones.
         let has_just_grown = members.is_some_and(|members| {
             let has_change = views
@@ -180,16 +187,12 @@ impl Shard {
             voters: voter_sets(members),
             replicas,
             can_elect: members.is_none() || !verdict.may_lead.is_empty(),
-            is_forming: has_just_grown,
+            // Nothing shows when the members that the operator has given came into effect.
+            is_forming: has_just_grown && !has_given_ids,
             learners,
             ignores_ids: false,
+            has_given_ids,
         }
-    }
-
-    /// Whether it has learners, and nothing shows on which nodes.
-    fn has_nameless_learners(&self) -> bool {
-        let is_nameless = |replica: &Replica| replica.id.is_none() && replica.may_vote();
-        self.learners > 0 && self.replicas.iter().any(is_nameless)
     }
 
     fn voter_count(&self) -> Option<usize> {
@@ -260,7 +263,14 @@ impl Shards {
         });
         let nodes = nodes.collect();
         let groups_without_ids = groups.iter().filter_map(Shard::without_ids).collect();
-        Some(Shards { is_sharded, nodes, groups, groups_without_ids, has_other_groups })
+        Some(Shards {
+            is_sharded,
+            nodes,
+            groups,
+            groups_without_ids,
+            has_other_groups,
+            absent_groups: Vec::new(),
+        })
     }
 
     fn paths(&self, nodes: impl IntoIterator<Item = usize>) -> Vec<String> {

@@ -75,14 +75,23 @@ impl<'s> Compared<'s> {
         )
     }
 
-    /// Where the log ended after the last recorded change that has lost entries, such as a restore.
-    pub(super) fn shortened_to(self, fs: &dyn Fs) -> Result<Vec<GroupEnd>, StoreError> {
-        let Compared::Store(source) = self else { return Ok(Vec::new()) };
+    /// Where the log ended after the last recorded change that may have taken entries, such as a restore.
+    /// The groups are in the order of their names.
+    pub(crate) fn shortened_to(self, fs: &dyn Fs) -> Result<Vec<GroupEnd>, StoreError> {
+        let source = match self {
+            Compared::Store(source) => source,
+            Compared::Summary(Summary { read: Ok(read), .. }) => {
+                return Ok(read.shortened_to.clone());
+            }
+            _ => return Ok(Vec::new()),
+        };
         let changes = journal::concerning(fs, &source.description.path)?;
         let last = changes
             .into_iter()
-            .rfind(|change| change.status == Status::Applied && change.journal.loses_entries);
-        Ok(last.and_then(|change| change.journal.ends).unwrap_or_default())
+            .rfind(|change| change.status == Status::Applied && change.journal.has_gone_back());
+        let mut ends = last.and_then(|change| change.journal.ends).unwrap_or_default();
+        ends.sort_by(|one, other| one.group.cmp(&other.group));
+        Ok(ends)
     }
 
     pub(crate) fn open_log(self) -> Option<Input<'s>> {

@@ -47,7 +47,7 @@ fn compare(nodes: &[(&str, &MemoryStore)], group: Option<&GroupId>) -> Result<Ou
             shortened_to: &[],
         });
     }
-    Ok(compare_nodes(&entrants, group, Some(facts_only), &mut Unobserved)?.outcome)
+    Ok(compare_nodes(&entrants, group, None, Some(facts_only), &mut Unobserved)?.outcome)
 }
 
 fn outcome(stores: &[&MemoryStore]) -> Outcome {

@@ -22,10 +22,11 @@ pub(super) fn drop_unnamed_logs(nodes: &mut [Option<NodeState>]) {
     }
 }
 
-/// Whether the `participants` in the verdict on a named `group` are at least as many as its members.
+/// Whether the `participants` in the verdict on a named `group` are at least as many as its members. Unknown
+/// members are no evidence that one is missing.
 pub(super) fn are_all_members(group: &GroupId, cluster: &Cluster, participants: usize) -> bool {
     let members = cluster.membership.as_ref();
-    group.name().is_some() && members.is_some_and(|members| participants >= members.servers.len())
+    group.name().is_some() && members.is_none_or(|members| participants >= members.servers.len())
 }
 
 #[doc(hidden)]

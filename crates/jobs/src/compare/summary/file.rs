@@ -11,6 +11,8 @@ mod node;
 mod state;
 mod text;
 
+use crate::store::journal::GroupEnd;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
@@ -77,6 +79,16 @@ pub struct SummaryFile {
     /// to 0.6.0 lack this field, so it is outside `checksum`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     resumable: Option<Vec<Option<String>>>,
+    /// Those of these groups whose grant `repair` can withdraw. Releases up to 0.9.0 lack this field and the
+    /// next two, so they are outside `checksum`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    withdrawable: Vec<Option<String>>,
+    /// For an application: each group, and the id of its last entry after the node's last recorded restore.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    restored_to: Vec<(Option<String>, IdNote)>,
+    /// For an application: the table of its entries in redb, with `{}` for the name of a group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    log_table: Option<String>,
     /// For an application on openraft or raft-rs. Releases up to 0.7.0 lack this field, so it is outside
     /// `checksum`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -93,6 +105,14 @@ struct OriginNote {
     restored: Option<bool>,
     /// The index and the XXH32 of the oldest request.
     first_request: Option<(u64, u32)>,
+}
+
+fn names_of(groups: &BTreeSet<GroupId>) -> Vec<Option<String>> {
+    groups.iter().map(|group| group.name().map(str::to_owned)).collect()
+}
+
+fn groups_named(names: &[Option<String>]) -> BTreeSet<GroupId> {
+    names.iter().map(|name| name.as_deref().map_or(GroupId::Unnamed, GroupId::named)).collect()
 }
 
 impl Summary {
@@ -117,6 +137,9 @@ impl Summary {
             against_start: Vec::new(),
             starts_despite: Vec::new(),
             resumable: None,
+            withdrawable: Vec::new(),
+            restored_to: Vec::new(),
+            log_table: None,
             application: None,
             origin: None,
         };
@@ -131,8 +154,12 @@ impl Summary {
             && read.traits.is_redb_or_fastlog()
             && let Some(groups) = &read.node.keys.resumable
         {
-            file.resumable =
-                Some(groups.iter().map(|group| group.name().map(str::to_owned)).collect());
+            file.resumable = Some(names_of(groups));
+            file.withdrawable = names_of(&read.node.keys.withdrawable);
+            file.log_table.clone_from(&read.log_table);
+            for end in &read.shortened_to {
+                file.restored_to.push((end.group.clone(), [end.index, end.term]));
+            }
         }
         file.application = self.read.as_ref().ok().and_then(|read| read.node.application.clone());
         let origin = self.read.as_ref().ok().map(|read| read.origin);
@@ -167,6 +194,9 @@ impl Summary {
         let codes = codes.collect();
         let harmless = file.starts_despite.drain(..).filter_map(|it| Code::parse(&it)).collect();
         let resumable = file.resumable.take();
+        let withdrawable = std::mem::take(&mut file.withdrawable);
+        let restored_to = std::mem::take(&mut file.restored_to);
+        let log_table = file.log_table.take();
         let application = file.application.take();
         let origin = file.origin.take();
         let found = crc32fast::hash(file.compact().as_bytes());
@@ -178,14 +208,15 @@ impl Summary {
             node.map(|node| node.read(&host, state, codes, harmless).map(Box::new)).transpose()?;
         if let Some(read) = &mut read {
             read.node.application = application;
+            read.log_table = log_table;
             if let Some(OriginNote { restored, first_request }) = origin {
                 read.origin = LogOrigin { is_restored: restored, first_request };
             }
-        }
-        if let (Some(read), Some(names)) = (&mut read, resumable) {
-            let groups =
-                names.iter().map(|name| name.as_deref().map_or(GroupId::Unnamed, GroupId::named));
-            read.node.keys.resumable = Some(groups.collect());
+            read.node.keys.resumable = resumable.as_deref().map(groups_named);
+            read.node.keys.withdrawable = groups_named(&withdrawable);
+            for (group, [index, term]) in restored_to {
+                read.shortened_to.push(GroupEnd { group, index, term });
+            }
         }
         Ok(Summary {
             host,

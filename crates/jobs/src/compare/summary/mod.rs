@@ -10,13 +10,16 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::archive::Sha256;
 use crate::compare::Error;
+use crate::compare::few_groups::Grouping;
 use crate::compare::group::Side;
+use crate::compare::nodes::Compared;
 use crate::compare::outline::{Outline, Outliner, marks};
 use crate::compare::side_by_side::read_side_by_side;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::remedy::Wording;
 use crate::model::{Findings, GroupId, IndexRange};
 use crate::node::{Log, NodeState};
+use crate::store::journal::GroupEnd;
 use crate::store::open::memberships;
 use crate::store::redb::has_known_terms;
 use crate::store::{Format, Input, Level, LogOrigin, Recognised, Store};
@@ -53,11 +56,15 @@ pub(crate) struct Summarized {
     pub traits: Traits,
     pub origin: LogOrigin,
     pub likeness: Likeness,
-    pub(super) outlines: BTreeMap<GroupId, Outline>,
+    pub(in crate::compare) outlines: BTreeMap<GroupId, Outline>,
     /// The damage that was found while the entries were read.
     pub entry_findings: Findings,
     /// Whether that has hidden entries.
     pub has_unreadable: bool,
+    /// For an application: see [`Compared::shortened_to`].
+    pub shortened_to: Vec<GroupEnd>,
+    /// For an application: the table of its entries in redb, whose name may include that of a group.
+    pub log_table: Option<String>,
 }
 
 /// What a comparison asks of a store besides its entries.
@@ -180,7 +187,15 @@ impl Summary {
         let (traits, likeness) = (Traits::of(side.store), Likeness::of(fs, given));
         let (mut entry_findings, has_unreadable) = (side.findings, side.unreadable);
         entry_findings.update(|finding| *finding = finding.clone().without_remedy());
+        let mut shortened_to = Vec::new();
+        let mut log_table = None;
+        if node.application.is_some() {
+            log_table = Grouping::of_store(source.store).table;
+            shortened_to = Compared::Store(source).shortened_to(fs)?;
+        }
         let read = Summarized {
+            shortened_to,
+            log_table,
             node,
             description,
             traits,

@@ -65,12 +65,23 @@ impl RedbPlace {
         }
     }
 
+    /// The name of the table with the entries. `{}` stands for the group.
+    pub fn log_table(state: &LogState) -> Option<String> {
+        let is_log = |place: &RedbPlace| place.key.is_none() && place.role != RedbPlace::RECORDS;
+        Some(RedbPlace::all_of(state).into_iter().find(is_log)?.table)
+    }
+
     /// The table of the entries and its pattern, such as `log_7` and `log_{}`, if the table was read as
     /// the only log although a part of its name is a number, which may be a group.
     pub fn numbered_log(state: &LogState) -> Option<(String, String)> {
+        let table = RedbPlace::log_table(state)?;
+        let pattern = RedbPlace::pattern_of(&table)?;
+        Some((table, pattern))
+    }
+
+    /// The name of a `table` with `{}` for its last number. `None` if it has no number, or is a pattern.
+    pub fn pattern_of(table: &str) -> Option<String> {
         const SEPARATORS: [char; 5] = ['-', '.', '/', '_', ':'];
-        let is_log = |place: &RedbPlace| place.key.is_none() && place.role != RedbPlace::RECORDS;
-        let table = RedbPlace::all_of(state).into_iter().find(is_log)?.table;
         let mut start = 0;
         let mut pattern = None;
         for part in table.split(SEPARATORS) {
@@ -80,8 +91,7 @@ impl RedbPlace {
             }
             start = end + 1;
         }
-        let pattern = pattern.filter(|_| !table.contains("{}"))?;
-        Some((table, pattern))
+        pattern.filter(|_| !table.contains("{}"))
     }
 
     /// The places that a group in FastLog had at its conversion, which is now to be `written`.

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::ids::Ids;
 use super::order::{CHECK_IDS, Election, Goal, names};
-use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups};
+use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups, name_of};
 use crate::compare::nodes::START_IN_ORDER;
-use crate::compare::nodes::procedures::{MEND_FIRST, mend_first};
+use crate::compare::nodes::procedures::{DELETE_AHEAD, MEND_FIRST, mend_first};
 use crate::model::remedy::{Loss, Procedure, Remedy};
 use crate::model::{Code, Finding, Findings};
 use crate::store::servers::questions::Objection;
@@ -21,6 +21,20 @@ fn procedure_of(finding: &Finding) -> Option<&str> {
     }
 }
 
+fn needs_order(finding: &Finding) -> bool {
+    let codes = [Code::LOST_COMMIT, Code::RESUMING_LEADER, Code::UNCHECKED];
+    codes.contains(&finding.code) && finding.remedy().is_some()
+}
+
+/// The first `names` of groups, and the number of the others.
+fn first_of(mut names: Vec<String>) -> Vec<String> {
+    if names.len() > GROUPS_NAMED_MAX {
+        let more = names.split_off(GROUPS_NAMED_MAX).len();
+        names.push(format!("{more} more"));
+    }
+    names
+}
+
 impl Shards {
     pub(in crate::compare::nodes) fn advise(&self, objections: &mut Vec<Objection>) {
         for Objection { finding, .. } in objections.iter_mut() {
@@ -28,14 +42,20 @@ impl Shards {
                 *finding = finding.clone().with_remedy(delete_replicas());
             }
         }
+        let has_lost_commit = objections.iter().any(|one| one.finding.code == Code::LOST_COMMIT);
+        if has_lost_commit && let Some(remedy) = self.without_learners_ahead() {
+            for Objection { finding, .. } in objections.iter_mut() {
+                if needs_order(finding) {
+                    finding.advice = None;
+                    *finding = finding.clone().with_remedy(remedy.clone());
+                }
+            }
+            return;
+        }
         // The operator has asked about one group.
         if self.groups.len() == 1 {
             return;
         }
-        let needs_order = |finding: &Finding| {
-            let codes = [Code::LOST_COMMIT, Code::RESUMING_LEADER, Code::UNCHECKED];
-            codes.contains(&finding.code) && finding.remedy().is_some()
-        };
         if !objections.iter().any(|objection| needs_order(&objection.finding)) {
             let Some(note) = self.note_on_order() else { return };
             objections.push(Objection::of(note.with_remedy(no_order())));
@@ -70,17 +90,61 @@ impl Shards {
                 || (has_unknown_voters && copies.any(|replica| !replica.has_commits))
         };
         let elections = self.elections(goal, self.ids_for_start(), None);
-        let mut names = names(elections.iter().filter(may_lose));
-        if names.len() > GROUPS_NAMED_MAX {
-            let more = names.split_off(GROUPS_NAMED_MAX).len();
-            names.push(format!("{more} more"));
-        }
+        let names = first_of(names(elections.iter().filter(may_lose)));
         let found = format!(
             "raftlog cannot rule out that {} would elect a leader that lacks the latest entries, which is \
              possible only if a node was restored or emptied",
             listed_groups(&names)
         );
         (!names.is_empty()).then(|| Finding::note(Code::UNCHECKED, found))
+    }
+
+    /// For the groups whose voters are all given, and all lack an entry that another replica has as committed.
+    /// No order helps, because that replica cannot lead.
+    fn without_learners_ahead(&self) -> Option<Remedy> {
+        let mut ahead = Vec::new();
+        for group in &self.groups {
+            let voters = Vec::from_iter(group.replicas.iter().filter(|replica| replica.may_vote()));
+            let are_all_given = group.voter_count().is_some_and(|count| voters.len() >= count);
+            if !are_all_given || voters.iter().any(|voter| voter.has_commits || voter.is_damaged) {
+                continue;
+            }
+            let holders = group.replicas.iter().filter(|replica| replica.has_commits);
+            for path in self.paths(holders.map(|replica| replica.node)) {
+                ahead.push(format!("group {} on {path}", name_of(&group.id)));
+            }
+        }
+        if ahead.is_empty() {
+            return None;
+        }
+        let steps = Procedure::new(DELETE_AHEAD, Loss::LaterWrites)
+            .say("keep all nodes stopped, and back them up: only replicas that do not vote have the latest entries")
+            .say("if you have later backups of the voters, restore them, and compare again")
+            .say(&format!(
+                "otherwise have the application delete the replica of {}, which gives up the writes that only it \
+                 has, and compare again",
+                listed(&ahead)
+            ));
+        Some(steps.into())
+    }
+
+    /// What an order assumes about the groups whose committed entries most replicas lack.
+    fn assumption(&self) -> Option<String> {
+        let mut doubtful = Vec::new();
+        for group in self.groups.iter().filter(|group| group.voters.is_empty()) {
+            let holders = group.replicas.iter().filter(|replica| replica.has_commits).count();
+            if holders * 2 <= group.replicas.len() {
+                doubtful.push(name_of(&group.id));
+            }
+        }
+        (!doubtful.is_empty()).then(|| {
+            format!(
+                "this order is safe only if a voter has the most recent log of {}. If the application has \
+                 learners or moves replicas, first run this command again with --members-file, whose template \
+                 `raftlog compare --members-template` prints",
+                listed_groups(&first_of(doubtful))
+            )
+        })
     }
 
     /// `None` if no order is safe, or if a node cannot start.
@@ -93,6 +157,9 @@ impl Shards {
             goals.find_map(|goal| self.start_order(&self.elections(goal, ids, None), goal))
         };
         let mut procedure = Procedure::new(START_IN_ORDER, Loss::Nothing);
+        if let Some(assumption) = self.assumption() {
+            procedure = procedure.say(&assumption);
+        }
         let mut order = order_with(self.ids_for_start());
         if order.is_none() {
             order = order_with(Ids::Trusted);

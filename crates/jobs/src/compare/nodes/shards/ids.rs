@@ -15,10 +15,10 @@ pub(super) enum Ids {
 }
 
 impl Shard {
-    /// `None` if no replica has an id, or if no log records the voters.
+    /// `None` if no replica has an id, if the operator has given the ids, or if no log records the voters.
     pub(super) fn without_ids(&self) -> Option<Shard> {
         let voter_count = self.voter_count()?;
-        if self.replicas.iter().all(|replica| replica.id.is_none()) {
+        if self.has_given_ids || self.replicas.iter().all(|replica| replica.id.is_none()) {
             return None;
         }
         let mut replicas = Vec::new();

@@ -13,6 +13,9 @@ use crate::compare::nodes::empty_voters::{ONE_AT_A_TIME, WAIT_FOR_GROUPS};
 /// The search gives up after this many sets of running nodes. That covers every order of ten nodes.
 const STATES_MAX: usize = 2_048;
 
+/// The fewest voters with which a group survives a failure.
+const USUAL_VOTERS: usize = 3;
+
 /// For an order that is safe only with the ids.
 pub(super) const CHECK_IDS: &str = "check that each node has the same id in all its groups, and that its name or \
     its file `node-id` shows that id. Otherwise this order is not safe: keep the nodes stopped";
@@ -80,7 +83,12 @@ impl<'s> Election<'s> {
         let replicas =
             Vec::from_iter(shard.replicas.iter().filter(|one| nodes.contains(&one.node)));
         let certain = replicas.iter().filter(|replica| replica.role == Role::Voter).count();
-        let count = shard.voter_count().unwrap_or(assumed_voters.unwrap_or(0).max(certain));
+        let unrecorded = match goal {
+            Goal::Recovery => assumed_voters.unwrap_or(0).max(certain),
+            // Further replicas may be learners. If they vote after all, the leader is only elected later.
+            _ => certain.min(USUAL_VOTERS),
+        };
+        let count = shard.voter_count().unwrap_or(unrecorded);
         let mut voters = shard.voters.clone();
         if voters.is_empty() {
             voters.push((0..count).map(|number| number.to_string()).collect());
@@ -88,6 +96,12 @@ impl<'s> Election<'s> {
         let missing = count.saturating_sub(certain);
         let majority = voters.iter().map(|set| set.len() / 2 + 1).max().unwrap_or(1);
 
+        // If the members are unknown, every voter may be among the lost nodes.
+        let counts_acknowledgers = match goal {
+            Goal::NewestLogs => false,
+            Goal::AcknowledgedEntries => true,
+            Goal::Recovery => !shard.voters.is_empty(),
+        };
         let is_up_to_date = |replica: &&Replica| {
             let may_have_had_more = |other: &&&Replica| {
                 let is_restored = shards.nodes.get(other.node).is_some_and(|node| node.is_restored);
@@ -96,7 +110,7 @@ impl<'s> Election<'s> {
             };
             let acknowledgers = replicas.iter().filter(may_have_had_more).count() + missing;
             replica.end == shard.newest()
-                || (goal != Goal::NewestLogs && replica.has_commits && acknowledgers < majority)
+                || (counts_acknowledgers && replica.has_commits && acknowledgers < majority)
         };
         let copies = replicas.iter().copied().filter(|replica| replica.end.is_some());
         let (up_to_date, outdated) = copies.partition(is_up_to_date);
@@ -167,6 +181,9 @@ impl<'s> Election<'s> {
 
     /// A candidate counts votes by its own members, which may be outdated too.
     fn may_win(&self, candidate: &Replica, nodes: &BTreeSet<usize>, empty_voters: usize) -> bool {
+        if candidate.own_voters.is_empty() && !candidate.may_vote() {
+            return self.may_win_as_former_voter(candidate, nodes, empty_voters);
+        }
         let is_known = !candidate.own_voters.is_empty() && !self.shard.voters.is_empty();
         let sets = if is_known { &candidate.own_voters } else { &self.voters };
         if self.id_of(candidate).is_some_and(|id| sets.iter().all(|set| !set.contains(id))) {
@@ -194,6 +211,35 @@ impl<'s> Election<'s> {
             let votes = self.replicas.iter().filter(grants_vote).count();
             votes + empty_votes.min(absent.len()) > set.len() / 2
         })
+    }
+
+    /// For a candidate that no longer votes, and whose own members are unknown. It may not know that, and any
+    /// replica or empty node may be one of its voters.
+    fn may_win_as_former_voter(
+        &self,
+        candidate: &Replica,
+        nodes: &BTreeSet<usize>,
+        empty_voters: usize,
+    ) -> bool {
+        let running = self.replicas.iter().filter(|replica| nodes.contains(&replica.node));
+        let votes = running.filter(|voter| voter.end <= candidate.end).count();
+        // An empty node may be one of its voters without being a current one.
+        empty_voters > 0 || self.voters.iter().all(|set| votes > set.len() / 2)
+    }
+
+    /// Whether the most recent log may be only on replicas that cannot lead, while the empty nodes would elect
+    /// an outdated one. No order helps then, and only the roles of the replicas can rule it out.
+    pub(super) fn needs_roles(&self) -> bool {
+        if self.outdated.is_empty() {
+            return false;
+        }
+        if self.shard.voters.is_empty() {
+            return true;
+        }
+        let is_known_voter = |replica: &&Replica| replica.id.is_some() && replica.may_vote();
+        let nameless = self.up_to_date.iter().filter(|replica| replica.id.is_none()).count();
+        let may_all_be_learners = nameless > 0 && nameless <= self.shard.learners;
+        may_all_be_learners && !self.up_to_date.iter().any(is_known_voter) && !self.has_quorum()
     }
 
     /// Whether the step from `before` to `after` loses nothing.

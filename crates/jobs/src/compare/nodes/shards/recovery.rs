@@ -30,6 +30,8 @@ pub struct ShardedRecovery {
     pub without_quorum: Vec<String>,
     /// The groups of which only empty replicas are left.
     pub without_copy: Vec<String>,
+    /// The groups whose members are unknown. They may have lost their quorum even if enough replicas are left.
+    pub without_members: Vec<String>,
     /// What the operator does, in sentences.
     pub steps: Vec<String>,
 }
@@ -37,7 +39,7 @@ pub struct ShardedRecovery {
 impl Shards {
     pub(super) fn without_copy(&self) -> Vec<String> {
         let groups = self.groups.iter().filter(|group| !group.has_intact_copy());
-        groups.map(|group| name_of(&group.id)).collect()
+        groups.map(|group| &group.id).chain(&self.absent_groups).map(name_of).collect()
     }
 
     /// The number of voters of a group whose logs do not record them.
@@ -65,21 +67,32 @@ impl Shards {
         text
     }
 
+    /// `idle` are the intact nodes without groups, which start with the empty ones.
     fn recovery(
         &self,
         stated: Option<usize>,
         blank: &[String],
+        idle: &[&str],
     ) -> Result<ShardedRecovery, NoRestart> {
         let goal = Goal::Recovery;
         if self.has_other_groups {
             return Err(NoRestart::OtherGroups);
         }
-        let assumed_voters = self.assumed_voters(stated).ok_or(NoRestart::UnknownVoters)?;
-        let elections = self.elections(goal, Ids::Trusted, Some(assumed_voters));
+        let assumed_voters = self.assumed_voters(stated);
+        let elections = self.elections(goal, Ids::Trusted, assumed_voters);
+        let without_roles = names(elections.iter().filter(|group| group.needs_roles()));
+        let unknown_roles = NoRestart::UnknownRoles { groups: listed_groups(&without_roles) };
+        let Some(assumed_voters) = assumed_voters else {
+            // The members give the number too, so one answer is enough.
+            return Err(if without_roles.is_empty() {
+                NoRestart::UnknownVoters
+            } else {
+                unknown_roles
+            });
+        };
         let survivors = self.starting_nodes(goal);
         let mut empty = self.paths((0..self.nodes.len()).filter(|node| !survivors.contains(node)));
         empty.extend_from_slice(blank);
-        empty.sort();
         let without_quorum = self.without_quorum(stated);
         let without_copy = self.without_copy();
         let lacks_nothing = |group: &Election<'_>| {
@@ -89,6 +102,12 @@ impl Shards {
             return Err(NoRestart::CanElect);
         }
 
+        if !without_roles.is_empty() {
+            return Err(unknown_roles);
+        }
+        empty.extend(idle.iter().map(|path| (*path).to_owned()));
+        empty.sort();
+        empty.dedup();
         let stuck = names(elections.iter().filter(|group| !group.can_recover(&survivors)));
         if !stuck.is_empty() {
             let groups = listed_groups(&stuck);
@@ -108,7 +127,16 @@ impl Shards {
         let planned = if needs_ids { &elections } else { &with_any_ids };
         // A member that has no log here is an empty replica by the ids, and may be a lost node without them.
         let missing_voters = planned.iter().map(Election::lost_voters).max().unwrap_or(0);
-        let mut steps = self.precautions(assumed_voters, blank);
+        let without_members = names(elections.iter().filter(|group| group.shard.voters.is_empty()));
+        let mut steps = precautions(blank);
+        if !without_members.is_empty() {
+            steps.push(format!(
+                "these steps assume {assumed_voters} voters in each group whose members are unknown. The \
+                 surviving logs of such a group are equal, so it is safe whatever their roles are. If all of \
+                 them are learners, it gets no leader: do not wait for it"
+            ));
+        }
+        steps.push("back up every remaining node before you start any of them".to_owned());
         if needs_ids {
             steps.push(CHECK_IDS.to_owned());
         }
@@ -147,36 +175,9 @@ impl Shards {
             missing_voters,
             without_quorum,
             without_copy,
+            without_members,
             steps,
         })
-    }
-
-    fn precautions(&self, assumed_voters: usize, blank: &[String]) -> Vec<String> {
-        let mut steps = vec![
-            "if any other node still has its data, keep that data, and run this command again with that node too"
-                .to_owned(),
-        ];
-        if !blank.is_empty() {
-            steps.push(format!(
-                "there is no log in {}. If a disk is not mounted, mount it and compare again",
-                listed(blank)
-            ));
-        }
-        if self.groups.iter().any(|group| group.voters.is_empty() && group.has_intact_copy()) {
-            steps.push(format!(
-                "some groups do not record their members, so these steps assume that such a group has \
-                 {assumed_voters} voters, which include its surviving replicas. Pass another number with --voters"
-            ));
-        }
-        if self.groups.iter().any(Shard::has_nameless_learners) {
-            steps.push(
-                "the files do not show which replicas are learners, so check that a voter has the most recent \
-                 log of each group that has no quorum"
-                    .to_owned(),
-            );
-        }
-        steps.push("back up every remaining node before you start any of them".to_owned());
-        steps
     }
 
     /// Such a replica does not know that it was removed, and empty nodes would vote for it.
@@ -197,6 +198,21 @@ impl Shards {
             )
         })
     }
+}
+
+/// The steps that make sure that no survivor is missing.
+fn precautions(blank: &[String]) -> Vec<String> {
+    let mut steps = vec![
+        "if any other node still has its data, keep that data, and run this command again with that node too"
+            .to_owned(),
+    ];
+    if !blank.is_empty() {
+        steps.push(format!(
+            "there is no log in {}. If a disk is not mounted, mount it and compare again",
+            listed(blank)
+        ));
+    }
+    steps
 }
 
 #[doc(hidden)]
@@ -249,6 +265,6 @@ impl Comparison {
             let nodes = listed(&unusable);
             return Some(Err(NoRestart::UnusableNodes { nodes, losses: shards.losses(voters) }));
         }
-        Some(shards.recovery(voters, blank))
+        Some(shards.recovery(voters, blank, &self.nodes_without_groups()))
     }
 }

@@ -149,6 +149,8 @@ impl LogNote {
                 .into_iter()
                 .map(&mut members)
                 .collect::<Result<_, _>>()?,
+            last_configuration: None,
+            given_id: None,
             snapshots_in_view: self.snapshots_in_view,
         };
         Ok((log, outline))
@@ -157,6 +159,7 @@ impl LogNote {
     pub(super) fn keys(logs: &[LogNote]) -> Keys {
         Keys {
             resumable: None,
+            withdrawable: Default::default(),
             groups: logs.iter().filter(|log| log.has_keys).map(LogNote::group).collect(),
             has_hex_votes: logs.iter().any(|log| log.has_hex_votes),
         }

@@ -127,6 +127,8 @@ impl NodeNote {
             outlines,
             entry_findings: FindingNote::read_all(self.entry_findings, host),
             has_unreadable: self.has_unreadable_entries,
+            shortened_to: Vec::new(),
+            log_table: None,
         })
     }
 }
