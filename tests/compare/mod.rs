@@ -1,5 +1,6 @@
 //! Tests of `compare` and `summary`.
 
+mod given_members;
 mod healthy;
 mod learners;
 mod logs;

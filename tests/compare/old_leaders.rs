@@ -4,13 +4,15 @@
 //!
 //! - It has the name of the member in its vote: `AT RISK`, with a start order.
 //! - Its id is unknown: `AT RISK` if a majority of the voters lacks committed entries, or if its
-//!   log still ends where a restore in place has truncated it, which a summary does not show.
+//!   log still ends where a restore in place has left it.
 //!   Otherwise a note with the same start order. Without a voter list, the given nodes count as the
 //!   voters.
 //! - It has the name of another member: as for an unknown id without a recorded restore, unless
 //!   another such node has the leader's name.
 //! - It was copied with `--live`, or is a summary from 0.6.0 or earlier: a note.
 //! - It is the FastLog of a running or killed node, and will hold an election: no finding.
+
+mod withdrawal;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -28,7 +30,7 @@ openraft::declare_raft_types!(Types: D = String, R = (), Node = EmptyNode, Snaps
 const CODECS: [&str; 6] = ["json", "postcard", "msgpack", "named msgpack", "bincode", "bincode2"];
 const ALL: &str = "compare n1 n2 n3";
 
-/// The log of one group on one node. All its entries are committed.
+/// The log of one group on one node.
 #[derive(Clone, Copy)]
 struct Log {
     codec: &'static str,
@@ -41,6 +43,10 @@ struct Log {
     /// The first entry of term 3, which member 3 leads.
     next_term_from: u64,
     last: u64,
+    /// A further membership entry, which has these voters. It is uncommitted while it is the last entry, and all
+    /// other entries are committed.
+    change: Option<(u64, &'static [u64])>,
+    stores_commit: bool,
 }
 
 const LOG: Log = Log {
@@ -51,6 +57,8 @@ const LOG: Log = Log {
     is_granted: true,
     next_term_from: u64::MAX,
     last: 0,
+    change: None,
+    stores_commit: true,
 };
 
 impl Log {
@@ -85,6 +93,11 @@ impl Log {
             let payload = if index == 0 {
                 let sets = self.voters.iter().map(|ids| BTreeSet::from_iter(ids.iter().copied()));
                 EntryPayload::Membership(Membership::new(sets.collect(), None))
+            } else if let Some((_, voters)) = self.change.filter(|(at, _)| *at == index) {
+                EntryPayload::Membership(Membership::new(
+                    vec![voters.iter().copied().collect()],
+                    None,
+                ))
             } else {
                 EntryPayload::Normal(format!("key {index}"))
             };
@@ -96,7 +109,11 @@ impl Log {
         // Identical files would count as copies of one node.
         meta.insert("owner", node.as_bytes()).unwrap();
         meta.insert("vote", &*self.encode(vote)).unwrap();
-        meta.insert("committed", &*self.encode(last)).unwrap();
+        let is_changing = self.change.is_some_and(|(at, _)| at == self.last);
+        if self.stores_commit {
+            let committed = self.id(self.last - u64::from(is_changing));
+            meta.insert("committed", &*self.encode(committed)).unwrap();
+        }
         drop((logs, meta));
         transaction.commit().unwrap();
     }
@@ -241,6 +258,18 @@ fn a_recorded_restore_tells_an_old_copy_from_a_follower_that_lags() {
     // The node has followed a leader since.
     Log { last: 29, ..LOG }.write(&case, "east");
     case.says("compare east north west", 0, &[]);
+}
+
+#[test]
+fn a_restore_onto_an_empty_disk_is_evidence_too_even_in_a_summary() {
+    let case = LOG.cluster(&[20, 30, 30]);
+    rename(&case, ["east", "north", "west"]);
+    case.run(0, "raftlog backup east b.tgz; rm -r east; mkdir east");
+    case.says("restore b.tgz east --in-place", 0, &["--withdraw-grants"]);
+    save_output(&case, &["summary", "east"], "east.summary");
+    for east in ["east", "east.summary"] {
+        case.says(&format!("compare {east} north west"), 1, &["R140", "--withdraw-grants"]);
+    }
 }
 
 #[test]

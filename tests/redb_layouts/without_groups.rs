@@ -141,6 +141,28 @@ fn it_takes_no_part_in_a_comparison() {
 }
 
 #[test]
+fn it_is_no_alarm_beside_groups_with_unknown_members() {
+    let case = Case::at("embedding/openraft-shards").below("one-shard");
+    let database = redb::Database::open(case.path("n5/raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    for table in transaction.list_tables().unwrap().collect::<Vec<_>>() {
+        transaction.delete_table(table).unwrap();
+    }
+    transaction.commit().unwrap();
+    drop(database);
+    case.says("compare n1 n2 n3 n4 n5", 0, &["n5 has no replica"]);
+    case.says("recover n1 n3 n5 --voters 3", 3, &["the empty nodes (n5,"]);
+    // Its state machine has data, so on its own it may have lost its log.
+    case.raftlog(10, "verify n5 --before-start");
+    case.run(0, "cp -a n5 drained; cp n5/raft.redb drained/state.redb");
+    case.raftlog(0, "verify drained --before-start");
+    case.raftlog(0, "repair drained --in-place --withdraw-grants");
+    case.run(0, "raftlog backup drained b.tar; raftlog restore b.tar copy; diff -r drained copy");
+    case.remove("n5/raft.redb");
+    case.says("compare n1 n2 n3 n4 n5", 4, &["n5 could not be compared"]);
+}
+
+#[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_member_that_has_lost_its_groups_is_reported() {
     let case = cluster(&store(Grouping::Tuples, MarkEncoding::Metadata));

@@ -1,7 +1,9 @@
 //! The rules and procedures of openraft and raft-rs, and the libraries that confirm them.
 
 mod openraft_cluster;
+mod openraft_members;
 mod openraft_restarts;
+mod openraft_shards;
 mod raft_rs_cluster;
 
 use std::fs;

@@ -20,7 +20,7 @@ use openraft::{
 use raftlog_openraft::{LogStore, Postcard};
 
 // A command is a key and a value, as in `examples/kv-cluster`.
-openraft::declare_raft_types!(pub Types: D = (String, String), R = String);
+pub use super::openraft_shards::Types;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
