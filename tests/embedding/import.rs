@@ -5,15 +5,18 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use openraft::{Entry, EntryPayload, Vote};
 use raftlog::simulate::moments_of_job;
 use raftlog::store::redb::placeholder;
 use raftlog::vfs::sim::{Choice, ImageNo, ImageSampling, Profile, SimClock, SimFs};
 use raftlog::vfs::{OpenMode, Vfs};
 use raftlog_openraft::{Builder, Error, Json, LogStore, Postcard};
+use redb::TableDefinition;
 use redb2::ReadableTableMetadata;
 
 use super::field::go_back;
-use super::{Contents, Types, block_on, lead, unpacked};
+use super::{Contents, Types, block_on, lead, log_id, unpacked};
+use crate::support::case::Case;
 use crate::support::{ci_or_deep, names_in, quick_or_ci, raftlog_in};
 
 type Store = LogStore<Types, Postcard>;
@@ -107,6 +110,38 @@ fn a_refused_import_changes_nothing() {
         matches!(opened, Err(Error::Store(raftlog::store::StoreError::Locked { .. }))),
         "{opened:?}"
     );
+}
+
+#[test]
+fn a_file_with_the_group_in_its_keys_is_sent_to_migrate() {
+    let case = Case::empty();
+    fs::create_dir(case.path("node")).unwrap();
+    let database = redb::Database::create(case.path("node/raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let mut logs = transaction.open_table(TableDefinition::<&[u8], &[u8]>::new("logs")).unwrap();
+    let mut votes = transaction.open_table(TableDefinition::<u64, &[u8]>::new("vote")).unwrap();
+    for group in [1u64, 2] {
+        for index in 0..6u64 {
+            let entry =
+                Entry::<Types> { log_id: log_id(3, 1, index), payload: EntryPayload::Blank };
+            let key = [group.to_be_bytes(), index.to_be_bytes()].concat();
+            logs.insert(&*key, &*serde_json::to_vec(&entry).unwrap()).unwrap();
+        }
+        votes.insert(group, &*serde_json::to_vec(&Vote::new(3, 1u64)).unwrap()).unwrap();
+    }
+    drop((logs, votes));
+    transaction.commit().unwrap();
+    drop(database);
+
+    let start = || {
+        let builder = LogStore::<Types, Json>::builder(case.path("node/raft.redb.fastlog"));
+        block_on(builder.import_redb(case.path("node/raft.redb")).open_groups())
+    };
+    let refusal = start().unwrap_err().to_string();
+    assert!(refusal.contains("node/raft.redb"), "{refusal}");
+    let step = refusal.split('`').find(|part| part.starts_with("raftlog ")).unwrap();
+    case.run(0, &step.replace("DIR", "node"));
+    assert_eq!(start().unwrap().names(), ["1", "2"]);
 }
 
 #[test]

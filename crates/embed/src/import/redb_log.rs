@@ -9,7 +9,7 @@ use crate::import::old_group::cannot_import;
 use raftlog_model::{Finding, GroupId, IndexRange, Severity};
 use raftlog_store_core::api::{Level, RedbSchema, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;
-use raftlog_store_core::formats::embedded::{GroupLayout, Marks, RustLibrary};
+use raftlog_store_core::formats::embedded::{GroupLayout, Marks, RustLibrary, USE_IMPORT_FROM};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
 use raftlog_store_core::formats::redb::{open_any_file, open_file, origin};
 
@@ -89,11 +89,10 @@ pub(super) fn open_checked(settings: &Settings, path: &Path) -> Result<Box<dyn S
 }
 
 /// Opens a log of raft-rs whose tables no named encoding has, such as one table for each record.
-/// `None` if the file has no such log.
+/// `None` if the file has no such log. The tool converts such a log of openraft, so that is refused.
 fn open_by_layout(settings: &Settings, path: &Path) -> Result<Option<Box<dyn Store>>, Error> {
-    if !settings.program.is_raft_rs() {
-        return Ok(None);
-    }
+    let is_raft_rs = settings.program.is_raft_rs();
+    let own_library = if is_raft_rs { RustLibrary::RaftRs } else { RustLibrary::Openraft };
     let store: Box<dyn Store> =
         match open_any_file(settings.fs.as_ref(), settings.clock.as_ref(), path) {
             Ok(store) => Box::new(store),
@@ -105,9 +104,16 @@ fn open_by_layout(settings: &Settings, path: &Path) -> Result<Option<Box<dyn Sto
     for group in store.groups()? {
         let state = store.state(&group)?;
         let library = Marks::of(&state).and_then(|marks| marks.library());
-        if RecordedLayout::of(&state).is_none() || library != Some(RustLibrary::RaftRs) {
+        if RecordedLayout::of(&state).is_none() || library != Some(own_library) {
             return Ok(None);
         }
+    }
+    if !is_raft_rs {
+        let what = format!(
+            "`import_redb` cannot read these tables or keys. The file is unchanged. Convert the \
+             stopped node with `raftlog migrate DIR --to fastlog --in-place`, or {USE_IMPORT_FROM}"
+        );
+        return Err(Error::refused(path, what));
     }
     let unread = store.unread();
     if let Some(doubt) = unread.doubts().next() {
