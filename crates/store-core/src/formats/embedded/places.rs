@@ -109,9 +109,11 @@ impl GroupLayout {
         let table = |name, is_log, key: KeyForm, value: ValueForm| {
             RedbPlace::table(name, is_log, key.redb_type().0, value.redb_type())
         };
+        // Each search looks at all keys.
+        let unusual_keys = Record::ALL.map(|record| (record, self.unusual_key(state, record)));
         let record = |key: &Vec<u8>| {
-            let is_found = |record: &Record| self.unusual_key(state, *record) == Some(key);
-            let record = self.record_of(key).or_else(|| Record::ALL.into_iter().find(is_found));
+            let unusual = unusual_keys.iter().find(|(_, unusual)| *unusual == Some(key));
+            let record = self.record_of(key).or(unusual.map(|(record, _)| *record));
             let is_mark = self.is_protobuf() && boundary_of(key) == Some(Topic::Purge);
             let record = record.or(is_mark.then_some(Record::Purged))?;
             let (own, row) =

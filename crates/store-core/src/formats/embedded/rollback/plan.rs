@@ -4,6 +4,8 @@
 //! A plan has only values that the old file has shown, or that the user has declared. Whatever would be a
 //! guess becomes an obstacle. Planning goes on after an obstacle, so that the user gets all questions at once.
 
+use std::collections::BTreeSet;
+
 use crate::api::{Store, StoreError};
 use crate::formats::embedded::guesses::meaning;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
@@ -284,8 +286,8 @@ impl Rollback<'_> {
             RowEncoding::Named(returning) => file.records(&returning.layout.tables.confs, group)?,
         };
         let in_file = LogState { stable: keys.clone(), ..plan.state.clone() };
-        let others = other_keys(&in_file);
-        keys.retain(|key, _| others.contains(&key.as_slice()));
+        let others = BTreeSet::from_iter(other_keys(&in_file));
+        keys.retain(|key, _| others.contains(key.as_slice()));
         let is_named = matches!(plan.rows, RowEncoding::Named(_));
         if is_named && super::is_new_group(group, &plan.state) {
             keys.retain(|key, value| {
