@@ -8,6 +8,8 @@ mod encodings;
 mod fixtures;
 mod flags;
 mod holes;
+#[cfg(target_os = "linux")]
+mod large_rows;
 mod many_tables;
 mod members;
 mod neighbours;

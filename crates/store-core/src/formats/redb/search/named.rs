@@ -15,7 +15,7 @@ use crate::formats::redb::search::groups::{KnownGroups, split_groups};
 use crate::formats::redb::search::names::{only, unnamed_table};
 use crate::formats::redb::search::projects::{Evidence, best_project, confirm};
 use crate::formats::redb::search::records::{File, as_record_tables};
-use crate::formats::redb::search::sample::{ENOUGH_ROWS, as_log, sample_rows};
+use crate::formats::redb::search::sample::{ENOUGH_ROWS, as_log, proving_samples, sample_rows};
 use crate::formats::redb::search::several_logs;
 use crate::formats::redb::search::unknown::{
     encoding_words, refuse_partly_unknown, refuse_unknown_records, settle_look_alike,
@@ -81,17 +81,7 @@ impl<'f> File<'f> {
         buffer: &PageBuffer,
     ) -> Result<Option<Decoded>, StoreError> {
         let mut weak = Vec::new();
-        // Only the first sample counts towards the read limit, because the others read the same pages.
-        let mut buffer = buffer.clone();
-        for &codec in ValueCodec::IN_REDB {
-            let Some(log) = as_log(table, codec) else { return Ok(None) };
-            let sample = sample_rows(self.pages, &log, &std::mem::take(&mut buffer))?;
-            if sample.rows == 0 {
-                return Ok(None);
-            }
-            if !sample.proves_log(codec) {
-                continue;
-            }
+        for (codec, sample) in proving_samples(self.pages, table, buffer)? {
             if !codec.may_match_by_chance() {
                 return Ok(Some(Decoded::Proven(codec)));
             }

@@ -84,11 +84,15 @@ impl Terms {
     }
 }
 
+/// How many wrong rows damage can explain in a sample of `rows`: one in eight, and always a single one.
+fn wrong_rows_max(rows: usize) -> usize {
+    (rows / 8).max(1)
+}
+
 impl Sample {
-    /// Whether damage can explain this number of wrong rows. One row in eight may be wrong, and a
-    /// single wrong row is always allowed.
+    /// Whether damage can explain this number of wrong rows.
     fn may_be_damage(self, wrong_rows: usize) -> bool {
-        self.entries > 0 && wrong_rows <= (self.rows / 8).max(1)
+        self.entries > 0 && wrong_rows <= wrong_rows_max(self.rows)
     }
 
     /// Whether all rows are entries, except for a few that may be damaged.
@@ -154,28 +158,72 @@ pub(super) fn sample_rows(
     log: &GroupLog,
     buffer: &PageBuffer,
 ) -> Result<Sample, StoreError> {
-    let (mut sample, mut terms) = (Sample::default(), Terms::default());
-    // Group, index and term of the previous entry.
-    let mut previous: Option<(Option<u64>, LogIndex, Term)> = None;
-    visit_end(pages, (log, false), buffer, |leaf, row| {
-        sample.rows += 1;
-        let Some(index) = log.key.index(leaf.key(row)) else { return };
-        let decode = |value| log.codec.term_and_kind_if_index_matches(value, index);
-        let Some((term, kind)) = log.value(leaf, row).and_then(decode) else { return };
-        sample.entries += 1;
-        let group = log.key.group(leaf.key(row));
-        let in_group = previous.filter(|(previous_group, ..)| *previous_group == group);
-        if in_group.is_none() {
-            terms.finish_group(&mut sample);
+    let mut sampler = Sampler::new(log.codec);
+    visit_end(pages, (log, false), buffer, |leaf, row| sampler.add(log, leaf, row))?;
+    Ok(sampler.finish())
+}
+
+/// The encodings of [`ValueCodec::IN_REDB`] in which the first rows of `table` look like a log, each with its
+/// sample. The rows are read once, because they may be large.
+pub(super) fn proving_samples(
+    pages: &Pages,
+    table: &Table,
+    buffer: &PageBuffer,
+) -> Result<Vec<(ValueCodec, Sample)>, StoreError> {
+    let Some(log) = as_log(table, ValueCodec::Raw) else { return Ok(Vec::new()) };
+    let mut samplers = Vec::from_iter(ValueCodec::IN_REDB.iter().copied().map(Sampler::new));
+    visit_end(pages, (&log, false), buffer, |leaf, row| {
+        for sampler in &mut samplers {
+            sampler.add(&log, leaf, row);
         }
-        terms.push(term);
+        samplers.retain(Sampler::may_still_prove_log);
+    })?;
+    let samples = samplers.into_iter().map(|sampler| (sampler.codec, sampler.finish()));
+    Ok(samples.filter(|(codec, sample)| sample.proves_log(*codec)).collect())
+}
+
+/// Builds the [`Sample`] of one encoding, row by row.
+struct Sampler {
+    codec: ValueCodec,
+    sample: Sample,
+    terms: Terms,
+    /// Group, index and term of the previous entry.
+    previous: Option<(Option<u64>, LogIndex, Term)>,
+}
+
+impl Sampler {
+    fn new(codec: ValueCodec) -> Sampler {
+        Sampler { codec, sample: Sample::default(), terms: Terms::default(), previous: None }
+    }
+
+    /// Adds a row of the table of `log`.
+    fn add(&mut self, log: &GroupLog, leaf: &Leaf, row: usize) {
+        self.sample.rows += 1;
+        let Some(index) = log.key.index(leaf.key(row)) else { return };
+        let decode = |value| self.codec.term_and_kind_if_index_matches(value, index);
+        let Some((term, kind)) = log.value(leaf, row).and_then(decode) else { return };
+        self.sample.entries += 1;
+        let group = log.key.group(leaf.key(row));
+        let in_group = self.previous.filter(|(previous_group, ..)| *previous_group == group);
+        if in_group.is_none() {
+            self.terms.finish_group(&mut self.sample);
+        }
+        self.terms.push(term);
         let follows = in_group.is_some_and(|(_, previous, _)| previous.next() == Some(index));
-        sample.in_sequence += usize::from(follows);
+        self.sample.in_sequence += usize::from(follows);
         let begins_term = in_group.map_or(index.0 <= 1, |(_, _, previous)| previous < term);
         let is_by_leader = !matches!(kind, EntryKind::Command | EntryKind::Unknown);
-        sample.leader_entries += usize::from(begins_term && is_by_leader);
-        previous = Some((group, index, term));
-    })?;
-    terms.finish_group(&mut sample);
-    Ok(sample)
+        self.sample.leader_entries += usize::from(begins_term && is_by_leader);
+        self.previous = Some((group, index, term));
+    }
+
+    /// Whether damage could explain the rows that are no entries, if the sample gets its full size.
+    fn may_still_prove_log(&self) -> bool {
+        self.sample.rows - self.sample.entries <= wrong_rows_max(SAMPLE_ROWS)
+    }
+
+    fn finish(mut self) -> Sample {
+        self.terms.finish_group(&mut self.sample);
+        self.sample
+    }
 }
