@@ -62,6 +62,7 @@ use crate::compare::nodes::shards::{Shard, Shards};
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
 use crate::compare::side_by_side::Failure;
+use crate::compare::summary::Traits;
 use crate::compare::{Error, chosen_groups};
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::remedy::{Loss, Procedure, Remedy, Wording};
@@ -419,7 +420,9 @@ pub(crate) fn compare_nodes(
                 let node = ComparedNode {
                     path,
                     source,
+                    traits: source.traits(),
                     content,
+                    writes_own_first_entry: content.writes_own_first_entry(),
                     is_live,
                     is_backup,
                     has_replica_ids,
@@ -531,8 +534,12 @@ fn unreadable(reason: &str) -> LeftOut {
 struct ComparedNode<'s> {
     path: &'s str,
     source: Origin<'s>,
+    /// Those of `source`. Finding them lists all groups, and each group asks for them.
+    traits: Traits,
     /// What was read from its store.
     content: &'s NodeState,
+    /// See [`NodeState::writes_own_first_entry`], which visits all groups.
+    writes_own_first_entry: bool,
     is_live: bool,
     is_backup: bool,
     /// Whether neither its name nor its file `node-id` shows which member it is.

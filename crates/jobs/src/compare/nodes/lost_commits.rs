@@ -59,14 +59,14 @@ impl<'n> Holding<'n> {
         let end = view.differs_from.map_or(last, LogIndex::previous);
         let proven = log.and_then(Log::committed_index);
         // hashicorp/raft leaves no trace in the log when it installs a snapshot.
-        let needs_snapshots = is_hashicorp_format(node.source.traits().format);
+        let needs_snapshots = is_hashicorp_format(node.traits.format);
         let shows_end = log.is_some_and(|log| log.snapshots_in_view || !needs_snapshots);
         let codes: Vec<Code> = node.content.obstacles(&view.group).map(|it| it.code).collect();
         let needs_mending = !codes.is_empty()
             && codes.iter().all(|code| BESIDE_LOG.contains(code))
             && log.is_some_and(|log| !log.is_damaged);
         // After a purge, only the application's state machine lists the voters.
-        let has_voters_elsewhere = node.source.traits().is_redb_or_fastlog()
+        let has_voters_elsewhere = node.traits.is_redb_or_fastlog()
             && log.is_some_and(|log| {
                 log.last_known_membership().is_none()
                     && (log.state.hard.commit.is_some()
@@ -239,7 +239,7 @@ fn has_forgetful_leader(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Clu
     // A leader that has just removed itself is no longer among the voters.
     let has_settled_members =
         cluster.membership.as_ref().is_some_and(|members| Some(members.since.index) < keeper.end);
-    is_hashicorp_format(keeper.node.source.traits().format)
+    is_hashicorp_format(keeper.node.traits.format)
         && has_settled_members
         && cluster.voter_count() == Some(cluster.given_voter_count())
         && candidacies(keeper, all, cluster).iter().all(|candidacy| *candidacy == Some(false))

@@ -33,15 +33,15 @@ pub(super) struct Fields {
 /// The fields that Raft replicates and that the formats of all nodes can hold. Append times are
 /// left out: they come from a leader's clock, and a converted node may have lost them.
 pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
-    let terms = nodes.iter().all(|node| node.source.traits().holds_terms);
+    let terms = nodes.iter().all(|node| node.traits.holds_terms);
     let entry = EntryFields {
         term: terms,
-        extensions: nodes.iter().all(|node| node.source.traits().holds_extensions),
+        extensions: nodes.iter().all(|node| node.traits.holds_extensions),
         appended_at: false,
         payload: !nodes.iter().any(|node| node.content.encrypts_entries()),
         ..EntryFields::MEANING
     };
-    let own_first_entry = nodes.iter().any(|node| node.content.writes_own_first_entry());
+    let own_first_entry = nodes.iter().any(|node| node.writes_own_first_entry);
     let has_mixed_encodings = nodes.iter().enumerate().any(|(position, node)| {
         nodes.iter().take(position).any(|other| node.content.has_other_encoding_than(other.content))
     });

@@ -6,6 +6,7 @@
 mod procedures;
 mod withdrawal;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::compare::nodes::procedures::MEND_FIRST;
@@ -196,10 +197,16 @@ pub(super) fn object(
 
 /// The same for groups that live on different nodes. Each gets its own order.
 pub(super) fn object_separately(groups: &[Group<'_>], objections: &mut Vec<Objection>) {
+    let mut by_group: BTreeMap<&GroupId, Vec<Objection>> =
+        groups.iter().map(|group| (&group.id, Vec::new())).collect();
+    for objection in std::mem::take(objections) {
+        match objection.finding.group.as_ref().and_then(|id| by_group.get_mut(id)) {
+            Some(own) => own.push(objection),
+            None => objections.push(objection),
+        }
+    }
     for group in groups {
-        let is_own =
-            |objection: &mut Objection| objection.finding.group.as_ref() == Some(&group.id);
-        let mut own = Vec::from_iter(objections.extract_if(.., is_own));
+        let mut own = by_group.remove(&group.id).unwrap_or_default();
         object(&group.nodes, std::slice::from_ref(group), &mut own);
         objections.append(&mut own);
     }
@@ -229,7 +236,7 @@ fn suspect(nodes: &[ComparedNode<'_>], position: usize, group: &GroupId) -> Opti
     let node = nodes.get(position)?;
     let log = node.content.log(group)?;
     let is_vote_known = node.content.keys.resumable.is_some();
-    let leader = if !is_vote_known && node.source.traits().is_redb_or_fastlog() {
+    let leader = if !is_vote_known && node.traits.is_redb_or_fastlog() {
         OldLeader::in_vote(log)?
     } else {
         node.content.resumes_as(group)?

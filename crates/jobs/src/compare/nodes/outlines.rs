@@ -82,8 +82,7 @@ pub(super) fn merge(
     let logs = || nodes.iter().zip(outlines).enumerate();
     for (a, (node_a, outline_a)) in logs() {
         for (b, (node_b, outline_b)) in logs().skip(a + 1) {
-            let hold_extensions =
-                [node_a, node_b].iter().all(|node| node.source.traits().holds_extensions);
+            let hold_extensions = [node_a, node_b].iter().all(|node| node.traits.holds_extensions);
             let has_digests =
                 hold_extensions || !outline_a.has_extensions && !outline_b.has_extensions;
             let has_digests = has_digests && merge.compares_payloads(a, b);

@@ -27,7 +27,7 @@ impl<'n> Elector<'n> {
     fn of(node: &ComparedNode<'n>, view: &'n NodeView, all: &[NodeView]) -> Option<Elector<'n>> {
         let log = node.content.log(&view.group)?;
         // hashicorp/raft leaves no trace in the log when it installs a snapshot. A sole voter gets none.
-        let may_be_newer = is_hashicorp_format(node.source.traits().format)
+        let may_be_newer = is_hashicorp_format(node.traits.format)
             && !log.snapshots_in_view
             && log.is_only_voter() != Some(true);
         let has_peers_file =
@@ -35,8 +35,7 @@ impl<'n> Elector<'n> {
         if may_be_newer || has_peers_file || node.content.obstacle(&view.group).is_some() {
             return None;
         }
-        let is_joining =
-            node.content.writes_own_first_entry() && last_index(log) <= Some(LogIndex(1));
+        let is_joining = node.writes_own_first_entry && last_index(log) <= Some(LogIndex(1));
         let membership = if is_joining { None } else { log.membership.as_ref() };
         let ids = match &view.member {
             Some(id) => BTreeSet::from([id.as_str()]),

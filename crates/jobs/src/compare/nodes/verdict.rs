@@ -52,14 +52,14 @@ pub(super) fn judge(
         let contradicts_committed =
             lane.first_difference.is_some_and(|id| Some(id.index) <= committed_through);
         let mut view = NodeView::of(node.path, node.content, group);
-        view.format = node.source.traits().format.as_str().to_owned();
+        view.format = node.traits.format.as_str().to_owned();
         view.last_index = lane.last.map(|id| id.index).or(view.last_index);
         view.last_term = lane.last.map(|id| id.term).or(view.last_term);
         view.agrees_through = lane.agrees_through;
         view.compared_from = lane.compared_from;
         view.differs_from = lane.first_difference.map(|id| id.index);
         view.differs_term = lane.first_difference.map(|id| id.term);
-        if !node.source.traits().holds_terms {
+        if !node.traits.holds_terms {
             view.last_term = None;
             view.differs_term = None;
         }
@@ -338,7 +338,7 @@ impl NodeView {
         no_member_since: Option<LogIndex>,
     ) -> NodeView {
         let mut view = NodeView::of(node.path, node.content, group);
-        view.format = node.source.traits().format.as_str().to_owned();
+        view.format = node.traits.format.as_str().to_owned();
         view.may_lead = Some(false);
         if node.content.log(group).is_some() {
             view.no_member_since = no_member_since;

@@ -42,7 +42,7 @@ fn nodes_with_grants<'n>(groups: &[Group<'n>]) -> Vec<ComparedNode<'n>> {
     let mut removes_risk = false;
     for group in groups {
         for node in group.waiting().filter_map(|suspect| group.nodes.get(suspect.node)) {
-            let is_redb = node.source.traits().format == Format::Redb;
+            let is_redb = node.traits.format == Format::Redb;
             if is_redb && node.content.keys.withdrawable.contains(&group.id) {
                 nodes.insert(node.path, *node);
                 removes_risk |= group.is_at_risk();
