@@ -37,6 +37,8 @@ pub(crate) struct Log {
     open_groups: Mutex<OpenGroups>,
     /// What every group records about the node's files. An export leaves the stored record as it is.
     node_record: OnceLock<NodeRecord>,
+    /// Whether the existing groups have that record. A new group gets it at its creation.
+    has_written_record: AtomicBool,
     /// Whether the program has asked for all groups, and not for a single one.
     is_shared: AtomicBool,
     /// Each of these warnings is given once, however many groups the log has.
@@ -63,6 +65,7 @@ impl Log {
             settings,
             open_groups: Mutex::default(),
             node_record: OnceLock::new(),
+            has_written_record: AtomicBool::new(false),
             is_shared: AtomicBool::new(false),
             warning_of_missing_id: Once::new(),
             warning_of_elections: Once::new(),
@@ -211,9 +214,11 @@ impl Log {
 
     /// Adds a group that has passed its checks to the `open_groups`.
     fn register(&self, open_groups: &mut OpenGroups, group: OpenGroup) -> Result<(), Error> {
-        let is_first_group = open_groups.is_empty();
+        // The lock of `open_groups` orders the uses of this flag.
+        let is_first_group = !self.has_written_record.load(Ordering::Relaxed);
         if is_first_group && let Some(record) = self.node_record.get() {
             node_record::write(&self.engine, record, self.settings.imported_groups.is_some())?;
+            self.has_written_record.store(true, Ordering::Relaxed);
         }
         open_groups.insert(group.records.number, group);
         Ok(())
@@ -224,8 +229,8 @@ impl Log {
         let mut batch = Batch::new();
         batch.remove_group(number);
         let mut open_groups = self.open_groups();
-        // The first test only saves listing all groups at each removal.
-        let is_last_group = open_groups.len() <= 1 && self.engine.groups().len() == 1;
+        let (_, group_count) = self.engine.first_groups(0);
+        let is_last_group = open_groups.len() <= 1 && group_count == 1;
         if is_last_group && let Some(siblings) = &self.siblings {
             let mut model = self.new_group.clone();
             siblings.complete(&mut model);
@@ -239,16 +244,16 @@ impl Log {
 
     /// The error for a log that has other groups than the program has `expected`.
     pub(crate) fn groups_error(&self, expected: &str, advice: &str) -> Error {
-        let groups = self.engine.groups();
+        let (listed, group_count) = self.engine.first_groups(LISTED_MAX);
         let mut names = Vec::new();
-        for (id, _) in groups.iter().take(LISTED_MAX) {
+        for id in &listed {
             names.push(match id.name() {
                 Some(name) => format!("{name:?}"),
                 None => "one without a name".to_owned(),
             });
         }
-        if groups.len() > LISTED_MAX {
-            names.push(format!("{} more", groups.len() - LISTED_MAX));
+        if group_count > LISTED_MAX {
+            names.push(format!("{} more", group_count - LISTED_MAX));
         }
         let found = if names.is_empty() { "no group".to_owned() } else { names.join(", ") };
         let what = format!("expected {expected}, found {found}. {advice}");

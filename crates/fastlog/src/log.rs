@@ -67,6 +67,15 @@ impl FastLog {
         groups
     }
 
+    /// The first `limit` names of [`FastLog::groups`], and the number of all groups. The time does not depend
+    /// on that number.
+    #[doc(hidden)]
+    pub fn first_groups(&self, limit: usize) -> (Vec<GroupId>, usize) {
+        let state = self.core.state();
+        let names = &state.tables.names;
+        (names.keys().take(limit).cloned().collect(), names.len())
+    }
+
     /// Creates a group and returns its number. Waits for the acknowledgement, as [`FastLog::write`]
     /// does.
     ///
