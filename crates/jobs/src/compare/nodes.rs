@@ -458,22 +458,32 @@ pub(crate) fn compare_nodes(
         comparison.doubt_about_history = Some(doubt);
     }
     let outcome = &mut comparison.outcome;
+    let twins = Vec::from_iter(nodes.iter().map(|node| twin_in_use(node, nodes, &left_out)));
     for view in &mut outcome.cluster.nodes {
-        let node = nodes.iter().find(|node| node.path == view.path);
-        // A raft-fastlog store does not show whether a server has written to it.
-        let may_be_in_use = |origin: Origin<'_>| {
-            origin.traits().is_in_use || origin.traits().format == Format::RaftFastlog
-        };
-        let in_use = node.filter(|node| node.opened.is_ok_and(may_be_in_use));
-        let same = in_use.and_then(|node| node.same_as);
-        let same = same.filter(|same| left_out.get(*same).is_some_and(Option::is_none));
-        view.same_as = same.and_then(|same| Some(nodes.get(same)?.path.to_owned()));
+        let position = nodes.iter().position(|node| node.path == view.path);
+        view.same_as = position.and_then(|position| twins.get(position)?.map(str::to_owned));
     }
     let left_out = nodes.iter().zip(left_out).zip(&contents);
     outcome.cluster.nodes.extend(left_out.filter_map(|((node, reason), content)| {
         Some(NodeView::left_out(node, content.as_ref(), reason?))
     }));
     Ok(comparison)
+}
+
+/// The path of a compared node with the same bytes as `node`, if a server may have written to that store.
+fn twin_in_use<'n>(
+    node: &Entrant<'n>,
+    nodes: &[Entrant<'n>],
+    left_out: &[Option<LeftOut>],
+) -> Option<&'n str> {
+    let twin = node.same_as?;
+    let traits = node.opened.ok()?.traits();
+    // A raft-fastlog store does not show whether a server has written to it.
+    let may_be_in_use = traits.is_in_use || traits.format == Format::RaftFastlog;
+    if !may_be_in_use || left_out.get(twin)?.is_some() {
+        return None;
+    }
+    Some(nodes.get(twin)?.path)
 }
 
 /// The nodes that are not left out.
