@@ -13,7 +13,8 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Durability};
 use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal};
 use raftlog_model::{
-    Entry, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
+    Entry, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableMap,
+    StableValue,
 };
 use raftlog_store_core::formats::embedded::{GroupLayout, Record, with_lookup};
 
@@ -87,6 +88,16 @@ impl Group {
             return Ok(LogState::clone(draft));
         }
         Ok(self.engine().state(self.number).ok_or(Refusal::UnknownGroup { group: self.number })?)
+    }
+
+    /// [`Group::known_state`] with no stable keys, for the calls that a node makes for each entry.
+    #[doc(hidden)]
+    pub fn state_without_keys(&self) -> Result<LogState, Error> {
+        if let Some(draft) = &self.draft {
+            return Ok(LogState { stable: StableMap::new(), ..LogState::clone(draft) });
+        }
+        let state = self.engine().state_without_keys(self.number);
+        Ok(state.ok_or(Refusal::UnknownGroup { group: self.number })?)
     }
 
     /// A record in the program's codec. The vote never needs the disk.

@@ -315,6 +315,13 @@ impl FastLog {
         Some(state)
     }
 
+    /// [`FastLog::state`] with no stable keys, so the time does not depend on their number.
+    #[doc(hidden)]
+    pub fn state_without_keys(&self, group: GroupNo) -> Option<LogState> {
+        let (state, _) = self.core.state().tables.group(group)?.state();
+        Some(state)
+    }
+
     /// A group's part of [`Counters::live_bytes`]; 0 if there is no such group.
     pub fn live_bytes(&self, group: GroupNo) -> u64 {
         self.core.state().tables.live.of_group(group)

@@ -253,7 +253,7 @@ impl<T: Types, K: Codec> Store<T, K> {
         entries: impl IntoIterator<Item = T::Entry>,
     ) -> Result<Vec<(LogId, Vec<u8>)>, Error> {
         let group = &self.group;
-        let purged = group.state().compacted;
+        let purged = group.state_without_keys()?.compacted;
         let mut rows = Vec::new();
         for entry in entries {
             let log_id = T::log_id_of(&entry);

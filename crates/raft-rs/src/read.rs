@@ -36,7 +36,7 @@ impl LogStore {
     }
 
     pub(crate) fn hard_state(&self) -> Result<HardState, Error> {
-        let stored = self.group.known_state()?.hard;
+        let stored = self.group.state_without_keys()?.hard;
         let mut hard = HardState::default();
         // A vote from another term no longer counts, and raft-rs uses 0 for no vote.
         let vote = stored.vote.filter(|vote| vote.term.is_none() || vote.term == stored.term);
@@ -57,7 +57,7 @@ impl LogStore {
     /// The index before the first entry that raft-rs may read, and its term. This is usually the last
     /// compacted entry, but a log from redb may not record that entry.
     pub(crate) fn base(&self) -> (u64, Option<Term>) {
-        let state = self.group.state();
+        let state = self.group.state_without_keys().unwrap_or_default();
         let covered = state.compacted.or(state.snapshot_id()).unwrap_or(log_id(0, 0));
         match state.bounds.map(IndexRange::first) {
             // The log is complete.

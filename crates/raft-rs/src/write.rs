@@ -108,7 +108,7 @@ impl LogStore {
         batch: &mut Batch,
         hard_state: &HardState,
     ) -> Result<Ack, Error> {
-        let old = self.group.state().hard;
+        let old = self.group.state_without_keys()?.hard;
         let new = raft_hard_state(hard_state.term, hard_state.vote, Some(hard_state.commit));
         let has_new_vote = old.term != new.term || old.vote != new.vote;
         self.group.set_vote(batch, new, &self.encoded(hard_state)?)?;
@@ -161,7 +161,8 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
-        *self.replaced_commit() = Some(self.group.state().hard.commit.unwrap_or_default());
+        let stored = self.group.state_without_keys()?.hard;
+        *self.replaced_commit() = Some(stored.commit.unwrap_or_default());
         self.submit_part(&[], Some(hard))
     }
 
@@ -223,7 +224,7 @@ impl LogStore {
 
     fn commit_batch(&self, index: u64) -> Result<Option<Batch>, Error> {
         let commit = Some(LogIndex(index));
-        if commit <= self.group.state().hard.commit {
+        if commit <= self.group.state_without_keys()?.hard.commit {
             return Ok(None);
         }
         let mut batch = Batch::new();

@@ -161,7 +161,7 @@ impl Group {
         committed: Option<Value>,
         is_in_log: bool,
     ) -> Result<(), Error> {
-        let mut state = self.known_state()?;
+        let state = self.state_without_keys()?;
         let index = committed.as_ref().map(|value| value.id.index);
         // This also holds if nothing is committed.
         let is_purged = index <= state.compacted.map(|id| id.index);
@@ -178,7 +178,7 @@ impl Group {
         let has_fallen = index < state.hard.commit;
         let needs_key = is_purged || (is_in_log && (is_synced_anyway || has_fallen));
         if needs_key {
-            self.write_committed_key(batch, &mut state, committed.as_ref())?;
+            self.write_committed_key(batch, committed.as_ref())?;
         }
         *self.records.committed() = committed;
         Ok(())
@@ -187,11 +187,11 @@ impl Group {
     fn write_committed_key(
         &self,
         batch: &mut Batch,
-        state: &mut LogState,
         committed: Option<&Value>,
     ) -> Result<(), Error> {
         if let Some(committed) = committed {
-            return self.write_record(batch, state, Record::Committed, committed);
+            let mut state = self.known_state()?;
+            return self.write_record(batch, &mut state, Record::Committed, committed);
         }
         let had_committed_entry = self.records.committed().is_some();
         if had_committed_entry {
