@@ -6,7 +6,7 @@
 
     python3 .ci/public_api.py
 
-The script reads rustdoc's JSON output, whose format is unstable. It was written for Rust 1.95.
+The script reads rustdoc's JSON output, whose format is unstable. It was written for Rust 1.100.
 """
 
 import json

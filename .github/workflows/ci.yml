@@ -11,7 +11,7 @@ permissions:
   contents: read
 
 env:
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   check:
@@ -20,6 +20,12 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: actions/setup-go@v6
+        with: { go-version-file: tests/helpers/interop/go.mod }
+      - uses: actions/setup-python@v6
+        with: { python-version-file: .python-version }
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: "25" }
       - uses: mamba-org/setup-micromamba@v2
       # Without micromamba or root, some checks are skipped, which fails the run.
       - run: sudo --preserve-env env "PATH=$PATH" bash .ci/run
@@ -40,6 +46,12 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: actions/setup-go@v6
+        with: { go-version-file: tests/helpers/interop/go.mod }
+      - uses: actions/setup-python@v6
+        with: { python-version-file: .python-version }
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: "25" }
       - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/deep samples
 

@@ -52,7 +52,7 @@ fn outputs(commands: &[&str], dir: &Path) -> Vec<Vec<String>> {
     let fields: Vec<&str> = printed.split(SEPARATOR).collect();
     assert_eq!(fields.len(), commands.len() * 3 + 1, "the shell ended early: {printed}");
     let host = fs::read_to_string("/proc/sys/kernel/hostname").expect("the host name");
-    let lines = |fields: &[&str]| {
+    let lines = |fields: &[&str; 3]| {
         let text = with_backup_time(fields[0].replace(fields[2], SHOWN_DIRECTORY));
         for path in [dir, Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures").as_path()] {
             assert!(!text.contains(&*path.to_string_lossy()), "a path of this machine: {text}");
@@ -61,7 +61,7 @@ fn outputs(commands: &[&str], dir: &Path) -> Vec<Vec<String>> {
         let exit = (fields[1] != "0").then(|| format!("[exit {}]", fields[1]));
         lines.map(|line| without_host(line.trim_end(), host.trim())).chain(exit).collect()
     };
-    fields.chunks_exact(3).map(lines).collect()
+    fields.as_chunks().0.iter().map(lines).collect()
 }
 
 /// On a busy machine, a command prints a progress line every ten seconds.

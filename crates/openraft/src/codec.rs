@@ -63,35 +63,45 @@ macro_rules! codec {
 
 codec!(
     /// `serde_json::to_vec`.
-    Json, "json", Json,
+    Json,
+    "json",
+    Json,
     |value| serde_json::to_vec(value),
     |bytes| (serde_json::from_slice(bytes)?, 0)
 );
 
 codec!(
-    /// `postcard::to_stdvec`.
-    Postcard, "postcard", Postcard,
-    |value| postcard::to_stdvec(value),
+    /// `postcard::to_vec`.
+    Postcard,
+    "postcard",
+    Postcard,
+    |value| postcard::to_vec(value),
     |bytes| postcard::take_from_bytes(bytes).map(|(value, rest)| (value, rest.len()))?
 );
 
 codec!(
     /// `rmp_serde::to_vec`, which writes structs as arrays.
-    Msgpack, "msgpack", Msgpack,
+    Msgpack,
+    "msgpack",
+    Msgpack,
     |value| rmp_serde::to_vec(value),
     |bytes| (rmp_serde::from_slice(bytes)?, 0)
 );
 
 codec!(
     /// `rmp_serde::to_vec_named`, which writes structs as maps. It reads the logs of [`Msgpack`].
-    MsgpackNamed, "msgpack", Msgpack,
+    MsgpackNamed,
+    "msgpack",
+    Msgpack,
     |value| rmp_serde::to_vec_named(value),
     |bytes| (rmp_serde::from_slice(bytes)?, 0)
 );
 
 codec!(
     /// `bincode::serialize` of bincode 1.
-    Bincode, "bincode", Bincode,
+    Bincode,
+    "bincode",
+    Bincode,
     |value| bincode::serialize(value),
     |bytes| {
         use bincode::Options;
@@ -101,7 +111,9 @@ codec!(
 
 codec!(
     /// `bincode::serde::encode_to_vec` of bincode 2, with `config::standard()`.
-    Bincode2, "bincode2", Bincode2,
+    Bincode2,
+    "bincode2",
+    Bincode2,
     |value| bincode2::serde::encode_to_vec(value, bincode2::config::standard()),
     |bytes| {
         // Without a limit, bincode allocates whatever a length in another codec seems to say.

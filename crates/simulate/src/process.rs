@@ -88,17 +88,15 @@ impl ChildMessage {
 
     /// Decodes all complete reports. A killed child may leave an incomplete one at the end.
     pub fn decode_all(bytes: &[u8]) -> Vec<ChildMessage> {
-        let decode = |piece: &[u8]| {
-            let (tag, number) = piece.split_first()?;
-            let number = u64::from_le_bytes(number.try_into().ok()?);
-            let number = usize::try_from(number).ok()?;
-            Some(if *tag == 0 {
+        let decode = |&[tag, number @ ..]: &[u8; TOLD_BYTES]| {
+            let number = usize::try_from(u64::from_le_bytes(number)).ok()?;
+            Some(if tag == 0 {
                 ChildMessage::Submitting(number)
             } else {
                 ChildMessage::Acknowledged(number)
             })
         };
-        bytes.chunks_exact(TOLD_BYTES).filter_map(decode).collect()
+        bytes.as_chunks().0.iter().filter_map(decode).collect()
     }
 }
 

@@ -23,8 +23,8 @@ impl Acl {
         let mask = mode >> 3 & 0o7;
         let mut group = mask;
         let mut others = mode & 0o7;
-        for entry in self.0.get(VERSION_BYTES..).unwrap_or_default().chunks_exact(ENTRY_BYTES) {
-            let &[tag, _, permissions, ..] = entry else { continue };
+        for entry in self.0.get(VERSION_BYTES..).unwrap_or_default().as_chunks::<ENTRY_BYTES>().0 {
+            let &[tag, _, permissions, ..] = entry;
             let granted = u32::from(permissions) & mask;
             // Without the list, a named user or group would get the permissions of a wider class.
             if matches!(tag, NAMED_USER | OWNING_GROUP) {
@@ -42,7 +42,7 @@ impl Acl {
     pub fn for_directory(&self) -> Acl {
         let mut bytes = self.0.clone();
         for entry in
-            bytes.get_mut(VERSION_BYTES..).unwrap_or_default().chunks_exact_mut(ENTRY_BYTES)
+            bytes.get_mut(VERSION_BYTES..).unwrap_or_default().as_chunks_mut::<ENTRY_BYTES>().0
         {
             if let Some(permissions) = entry.get_mut(PERMISSIONS_AT)
                 && *permissions & READ != 0

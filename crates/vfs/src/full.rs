@@ -60,7 +60,7 @@ impl FullFile {
         let granted = |left: u64| if needed <= left || allow_part { needed.min(left) } else { 0 };
         let still_left = |left: u64| Some(left - granted(left));
         let left_before =
-            self.left_bytes.fetch_update(Ordering::SeqCst, Ordering::SeqCst, still_left);
+            self.left_bytes.try_update(Ordering::SeqCst, Ordering::SeqCst, still_left);
         Ok(current_bytes.saturating_add(granted(left_before.unwrap_or_else(|left| left))))
     }
 }

@@ -148,7 +148,7 @@ impl Fs for OsFs {
         let cause =
             |error: walkdir::Error| error.into_io_error().unwrap_or(io::ErrorKind::Other.into());
         let mut walked = Vec::new();
-        let mut names = WalkDir::new(dir).min_depth(1).same_file_system(true).into_iter();
+        let mut names = WalkDir::new(dir).min_depth(1).max_open(10).into_iter();
         while let Some(name) = names.next() {
             let name = name.map_err(cause)?;
             if hidden::is_deleted(name.path()) {
@@ -157,11 +157,13 @@ impl Fs for OsFs {
             if walked.len() == limit {
                 return Err(crate::too_many_names(dir, limit));
             }
-            let found = metadata(&name.metadata().map_err(cause)?);
-            // For a mount point, which is not entered, walkdir would skip the rest of the parent.
-            let is_entered = found.kind == FileKind::Dir && found.identity.0 == device;
+            let found = self.symlink_metadata(name.path())?;
+            // `same_file_system` would open a mount point first, which fails if it is another user's.
+            let is_mount_point = found.identity.0 != device;
             let path = name.path();
-            if is_entered && (is_skipped(path) || crate::is_file_system_folder(self, path)) {
+            if found.kind == FileKind::Dir
+                && (is_mount_point || is_skipped(path) || crate::is_file_system_folder(self, path))
+            {
                 names.skip_current_dir();
             }
             walked.push((name.into_path(), found));

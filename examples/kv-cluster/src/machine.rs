@@ -32,7 +32,7 @@ impl State {
             last_membership: self.membership.clone(),
             snapshot_id: self.applied.next_index().to_string(),
         };
-        Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(postcard::to_stdvec(self)?)) })
+        Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(postcard::to_vec(self)?)) })
     }
 }
 

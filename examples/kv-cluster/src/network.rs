@@ -33,6 +33,7 @@ pub struct Peer {
 }
 
 impl Peer {
+    #[expect(clippy::result_large_err, reason = "openraft's traits return this error")]
     async fn call<T, E>(&mut self, request: Request) -> Answer<T, E>
     where
         T: DeserializeOwned,

@@ -65,7 +65,7 @@ impl RedbLog {
     }
 
     fn set(&self, transaction: &WriteTransaction, key: &str, value: impl Serialize) -> Result<()> {
-        transaction.open_table(self.meta())?.insert(key, &*postcard::to_stdvec(&value)?)?;
+        transaction.open_table(self.meta())?.insert(key, &*postcard::to_vec(&value)?)?;
         Ok(())
     }
 
@@ -142,7 +142,7 @@ impl RaftLogStorage<Types> for RedbLog {
         self.write_synced(|transaction| {
             let mut table = transaction.open_table(self.logs())?;
             for entry in entries {
-                table.insert(entry.log_id.index, &*postcard::to_stdvec(&entry)?)?;
+                table.insert(entry.log_id.index, &*postcard::to_vec(&entry)?)?;
             }
             Ok(())
         })

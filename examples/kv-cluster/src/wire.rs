@@ -48,7 +48,8 @@ impl Stream {
     }
 
     pub async fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
-        let mut frame = postcard::to_extend(message, vec![0; 4]).map_err(io::Error::other)?;
+        let mut frame = vec![0; 4];
+        postcard::to_extend(message, &mut frame).map_err(io::Error::other)?;
         let length = u32::try_from(frame.len() - 4).map_err(io::Error::other)?;
         frame[..4].copy_from_slice(&length.to_be_bytes());
         self.0.write_all(&frame).await

@@ -129,7 +129,7 @@ impl Grid {
             return self.list(paint, indent);
         }
         let mut table = Table::new();
-        table.load_preset(presets::NOTHING);
+        table.load_style(presets::NOTHING);
         table.set_header(self.headings.iter().map(|heading| parse_heading(heading).title));
         table.add_rows(&self.rows);
         for (column, heading) in table.column_iter_mut().zip(&self.headings) {

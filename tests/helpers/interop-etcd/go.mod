@@ -1,6 +1,6 @@
 module raftlog.test/interop-etcd
 
-go 1.26
+go 1.27
 
 require (
 	go.etcd.io/bbolt v1.3.11

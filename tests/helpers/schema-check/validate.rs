@@ -20,7 +20,7 @@ pub fn assert_fits(schema: &Value, value: &Value) {
         if !validator.is_valid(value) {
             let faults = validator
                 .iter_errors(value)
-                .map(|fault| format!("{}: {fault}", fault.instance_path));
+                .map(|fault| format!("{}: {fault}", fault.instance_path()));
             panic!("{:#?}\n{value:#}", faults.collect::<Vec<_>>());
         }
     });

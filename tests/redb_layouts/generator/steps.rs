@@ -85,7 +85,8 @@ impl History {
             steps.extend([Step::Append(new), Step::Commit(committed)]);
         }
         if rng.bool() {
-            let node = Some(rng.u8(1..=5)).filter(|_| !may_abstain || rng.u8(..4) > 0);
+            let candidate = rng.u8(1..=5);
+            let node = (!may_abstain || rng.u8(..4) > 0).then_some(candidate);
             steps.push(self.vote_in_new_term(rng, node));
         }
         steps

@@ -56,8 +56,10 @@ fn zstd_window_bytes(head: &[u8]) -> usize {
     let eighth = 1u64 << (7 + (window >> 3));
     let window =
         if flags & SINGLE_SEGMENT == 0 { eighth * u64::from(8 + (window & 7)) } else { content };
-    let allocated = Some(window.min(content)).filter(|_| window <= 1 << WINDOW_BITS_MAX);
-    allocated.and_then(|bytes| bytes.try_into().ok()).unwrap_or(0)
+    if window > 1 << WINDOW_BITS_MAX {
+        return 0;
+    }
+    window.min(content).try_into().unwrap_or(0)
 }
 
 impl<R: BufRead> Read for Decoder<R> {

@@ -332,14 +332,10 @@ impl Unpacker {
                 return Err(self.position.extents_fault());
             }
         }
-        let pairs = numbers.get(1..).unwrap_or_default().chunks_exact(2);
-        let extent = |pair: &[u64]| match pair {
-            [offset_bytes, len_bytes] if *len_bytes > 0 => {
-                Some(Extent { offset_bytes: *offset_bytes, len_bytes: *len_bytes })
-            }
-            _ => None,
-        };
-        Ok((pairs.filter_map(extent).collect(), map_bytes))
+        let (pairs, _) = numbers.get(1..).unwrap_or_default().as_chunks();
+        let extents =
+            pairs.iter().map(|&[offset_bytes, len_bytes]| Extent { offset_bytes, len_bytes });
+        Ok((extents.filter(|extent| extent.len_bytes > 0).collect(), map_bytes))
     }
 
     /// Checks that only zeros follow the last member.

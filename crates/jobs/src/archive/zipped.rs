@@ -89,7 +89,9 @@ impl<'z> Zip<'z> {
             if !file.is_file() {
                 continue;
             }
-            let (name, size_bytes) = (file.name().replace('\\', "/"), file.size());
+            let name = file.name().map_err(|error| self.failure::<E>(error))?;
+            let name = name.replace('\\', "/");
+            let size_bytes = file.size();
             let damage = |why: &str| self.damage(member_place(self.path, &name, size_bytes), why);
             let mut read_bytes = 0;
             visit(&name, size_bytes, &mut |buffer| {

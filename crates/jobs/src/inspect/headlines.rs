@@ -38,7 +38,10 @@ impl Headlines {
 
     /// For a line that has its bytes, or a decoded payload. Only with its `store` are chunks joined.
     pub fn of_line(&mut self, line: &EntryLine, store: Option<&dyn Store>) -> Option<Headline> {
-        let payload = Some(&line.payload).filter(|_| line.kind == EntryKind::Command)?;
+        if line.kind != EntryKind::Command {
+            return None;
+        }
+        let payload = &line.payload;
         if let (None, Some(Data::Decoded(command))) = (&payload.data_hex, &payload.data) {
             return self.program?.headline_of_decoded(command);
         }

@@ -92,7 +92,7 @@ impl FileCopy {
             check_room(source.as_ref(), room)?;
             copy_stored(source.as_ref(), source.size()?, (copy.as_ref(), 0), progress)?;
         }
-        let source = Some(source).filter(|_| !is_at_rest(&listed, now));
+        let source = (!is_at_rest(&listed, now)).then_some(source);
         let writing = habits.writing;
         Ok(FileCopy { source, writing, can_share, ..FileCopy::of_finished(copy, listed) })
     }

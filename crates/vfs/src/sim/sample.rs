@@ -145,8 +145,8 @@ pub(super) fn torn_page(
     let mut bytes = *chosen.page.bytes();
     // Each bit selects whether a sector comes from the other version.
     let sectors_from_other = dice.next_u64();
-    let sources = other.page.bytes().chunks_exact(SECTOR_BYTES);
-    let targets = bytes.chunks_exact_mut(SECTOR_BYTES).zip(sources);
+    let sources = other.page.bytes().as_chunks::<SECTOR_BYTES>().0;
+    let targets = bytes.as_chunks_mut::<SECTOR_BYTES>().0.iter_mut().zip(sources);
     for (at, (target, source)) in targets.enumerate() {
         if sectors_from_other >> at & 1 == 1 {
             target.copy_from_slice(source);

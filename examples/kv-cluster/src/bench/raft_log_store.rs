@@ -24,7 +24,7 @@ struct Coded<T>(T);
 
 impl<T: Serialize> Encode for Coded<T> {
     fn encode<W: Write>(&self, writer: W) -> io::Result<usize> {
-        postcard::to_stdvec(&self.0).map_err(io::Error::other)?.encode(writer)
+        postcard::to_vec(&self.0).map_err(io::Error::other)?.encode(writer)
     }
 }
 

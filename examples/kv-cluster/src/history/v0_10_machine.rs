@@ -44,7 +44,7 @@ impl State {
     }
 
     fn save(&self, disk: &SimFs) -> io::Result<()> {
-        snapshot_file::save(disk, &postcard::to_stdvec(self).map_err(io::Error::other)?)
+        snapshot_file::save(disk, &postcard::to_vec(self).map_err(io::Error::other)?)
     }
 
     fn into_snapshot(self) -> SnapshotOf<Types, State> {

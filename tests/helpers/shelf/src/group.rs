@@ -153,7 +153,7 @@ impl Group {
         match self.node.store() {
             Store::Old(log, _) => {
                 log.set_commit(index)?;
-                log.compact(Some(&snapshot).filter(|_| stored || keep == 0), first)?
+                log.compact((stored || keep == 0).then_some(&snapshot), first)?
             }
             Store::Fast(log) if keep == 0 => log.compact(&snapshot)?,
             Store::Fast(log) => {

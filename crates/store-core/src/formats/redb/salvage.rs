@@ -336,7 +336,7 @@ impl Search<'_> {
             recovered.known.forget_damage_before(begin);
             // If the state comes from an older commit, more entries may have been purged since
             // then. So `begin` is known to be the first index only if the state is the newest.
-            recovered.begin = Some(begin).filter(|_| salvaged.state == StateOrigin::Newest);
+            recovered.begin = (salvaged.state == StateOrigin::Newest).then_some(begin);
         }
         // The row count of a shared table does not apply to a single group.
         let recorded_rows =

@@ -223,11 +223,11 @@ impl AssignedTables {
         let mut known = BTreeMap::new();
         for (group, tables) in &self.groups {
             for (records, table) in &tables.record_tables {
-                let group = Some(group.clone()).filter(|_| !records.key.contains_group());
+                let group = (!records.key.contains_group()).then(|| group.clone());
                 known.insert(table.name.clone(), TableRole { is_log: false, group, key: None });
             }
             if let Some(log) = &tables.log {
-                let group = Some(group.clone()).filter(|_| log.group_number.is_none());
+                let group = log.group_number.is_none().then(|| group.clone());
                 let key = group.as_ref().map(|_| log.key);
                 known.insert(log.table.name.clone(), TableRole { is_log: true, group, key });
             }

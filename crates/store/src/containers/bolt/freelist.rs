@@ -77,7 +77,8 @@ impl Freelist {
     ) -> bool {
         let at = self.start.saturating_add(self.count * NUMBER_BYTES);
         let bytes = pages.read(at, count.min(IDS_PER_READ) * NUMBER_BYTES).unwrap_or_default();
-        let numbers: Vec<u64> = bytes.chunks_exact(8).filter_map(|it| u64_at(it, 0)).collect();
+        let numbers: Vec<u64> =
+            bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect();
         numbers.len() as u64 == count
             && numbers.is_sorted_by(|a, b| a < b)
             && numbers.iter().all(lost)
@@ -97,8 +98,8 @@ impl Freelist {
             let at = self.start.saturating_add(first * NUMBER_BYTES);
             let numbers = (self.count - first).min(IDS_PER_READ);
             let bytes = pages.read(at, numbers * NUMBER_BYTES)?;
-            for (n, number) in bytes.chunks_exact(8).enumerate() {
-                let page = PageId(u64_at(number, 0).unwrap_or_default());
+            for (n, number) in bytes.as_chunks().0.iter().enumerate() {
+                let page = PageId(u64::from_le_bytes(*number));
                 let field = |expected, found| FaultKind::Field {
                     what: damaged!("a page that it lists"),
                     expected,

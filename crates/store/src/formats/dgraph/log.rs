@@ -326,7 +326,8 @@ pub fn slots(source: &Source) -> Result<(Vec<Slot>, usize), StoreError> {
     let len = usize::try_from(source.size_bytes).unwrap_or(usize::MAX).min(TABLE_BYTES);
     let mut window = Window::new(source);
     let table = window.at(0, len)?;
-    let all = table.get(..len).unwrap_or_default().chunks_exact(SLOT_BYTES).filter_map(Slot::read);
+    let (rows, _) = table.get(..len).unwrap_or_default().as_chunks::<SLOT_BYTES>();
+    let all = rows.iter().filter_map(|row| Slot::read(row));
     let slots: Vec<Slot> = all.clone().take_while(|slot| slot.index > 0).collect();
     let unread_entries = all.skip(slots.len()).filter(|slot| slot.index > 0).count();
     Ok((slots, unread_entries))

@@ -64,9 +64,9 @@ pub fn examine_rest(
         let mut entries = Vec::new();
         if let Some(last) = last_nonzero(bytes) {
             written_to = at.saturating_add(last as u64 + 1);
-            let heads = bytes.chunks_exact(8).zip((at..).step_by(8));
+            let heads = bytes.as_chunks().0.iter().zip((at..).step_by(8));
             entries.extend(heads.filter_map(|(head, at)| {
-                let head = FrameHeader::read(head.first_chunk()?);
+                let head = FrameHeader::read(head);
                 matches!(head, FrameHeader::Entry(_)).then_some(at)
             }));
         }

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use p521::elliptic_curve::sec1::ToEncodedPoint;
+use p521::elliptic_curve::sec1::ToSec1Point;
 use p521::{FieldBytes, SecretKey};
 
 use super::der;
@@ -101,5 +101,5 @@ fn public_point(key: &der::EcKey<'_>) -> Option<Vec<u8>> {
     padded.iter_mut().skip(zeros).zip(digits).for_each(|(to, from)| *to = *from);
     let secret = SecretKey::from_bytes(&padded).ok().filter(|_| key.curve == P521)?;
     let is_compressed = false;
-    Some(secret.public_key().to_encoded_point(is_compressed).as_bytes().to_vec())
+    Some(secret.public_key().to_sec1_point(is_compressed).as_bytes().to_vec())
 }

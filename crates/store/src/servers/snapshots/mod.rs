@@ -230,8 +230,9 @@ impl Snapshots {
         };
         let server = description.ownership.as_ref().map(|ownership| ownership.server);
         let vault_dir = match &description.data_dir {
-            Some(data_dir) => Some(data_dir.as_path())
-                .filter(|_| server.is_some_and(|it| it.files.state_file.is_some())),
+            Some(data_dir) => {
+                server.is_some_and(|it| it.files.state_file.is_some()).then_some(data_dir.as_path())
+            }
             // The log does not have the path that a server expects, so it is a copy. Such a copy
             // may still be next to Vault's database.
             None => raft_dir.parent().filter(|_| raft_dir.ends_with("raft")),

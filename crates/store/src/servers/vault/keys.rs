@@ -71,7 +71,7 @@ fn load(
         }
         // No command reads an encrypted value, so its place is not kept.
         let record = Record::new(Value::InState(0), size_bytes);
-        keys.load(key, Some(&record).filter(|_| !key.starts_with(CHUNKS)))
+        keys.load(key, (!key.starts_with(CHUNKS)).then_some(&record))
     };
     let damage =
         if is_saved_state(file) { saved_rows(file, visit)? } else { stored_rows(file, visit)? };

@@ -63,7 +63,8 @@ pub(super) fn confirms(
     let (own, other) = (described.state(group).ok()?, named.state(group).ok()?);
     let last_term = |store: &dyn Store| {
         let mut heads = store.heads(group, IndexRange::single(own.bounds?.last())).ok()?;
-        Some(heads.next()?.ok()?.head.term).filter(|_| store.profile().holds.terms)
+        let term = heads.next()?.ok()?.head.term;
+        store.profile().holds.terms.then_some(term)
     };
     let vote = |state: &LogState| state.hard.vote.clone()?.candidate;
     Some(

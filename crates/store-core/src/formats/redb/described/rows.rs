@@ -240,7 +240,7 @@ impl<'p> Rows<'p> {
                 if let Some((row, index)) = found {
                     let found = self.of.log.row(self.pages, (leaf, row), index);
                     self.leaf.iter_mut().for_each(|(_, next)| *next = row + 1);
-                    return Ok(Some(found).filter(|_| index <= left.last()));
+                    return Ok((index <= left.last()).then_some(found));
                 }
             }
             if !self.next_leaf()? {

@@ -337,7 +337,7 @@ pub fn tables_in_page(pages: &Pages, page: &[u8], offset: u64) -> Vec<Table> {
 
 /// Every group of the newest commit, and of the previous commit if the table list is damaged.
 pub fn groups(found: &FoundTables) -> BTreeSet<GroupId> {
-    let older = Some(&found.older).filter(|_| !found.faults.is_empty());
+    let older = (!found.faults.is_empty()).then_some(&found.older);
     let all = older.into_iter().chain([&found.assigned, &found.newest]);
     all.flat_map(|assigned| assigned.groups.keys().cloned()).collect()
 }

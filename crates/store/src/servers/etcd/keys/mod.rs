@@ -89,7 +89,7 @@ fn load(
             holder: holder_of(row.change.lease),
             ..Record::new(Value::InState(row.offset_bytes), row.len_bytes)
         };
-        keys.load(row.change.key, Some(&record).filter(|_| !row.is_deletion))
+        keys.load(row.change.key, (!row.is_deletion).then_some(&record))
     })?;
     let of_root = database.faults.iter().find(|it| it.severity == Severity::Error);
     if let Some(damage) = of_root.map(ToString::to_string).or(scanned.damage) {
