@@ -59,7 +59,7 @@ class Item:
         summary = self.crate["paths"].get(str(item_id))
         return tuple(summary["path"]) if summary else ()
 
-    def visible(self, item_ids: list[int | None]) -> list["Item"]:
+    def visible(self, item_ids: list[int | None]) -> list[Item]:
         """The items with these ids that are neither private nor hidden."""
         found = [self.crate["index"].get(str(item_id)) for item_id in item_ids]
         items = [Item(self.crate, data) for data in found if data]

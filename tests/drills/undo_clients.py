@@ -39,7 +39,7 @@ class Client:
             raise Broken(f"`{command}` exits with {done.returncode}: {(done.stdout + done.stderr)[-400:]}")
         return done.stdout
 
-    def leader(self) -> "Client":
+    def leader(self) -> Client:
         return type(self)(self.cluster, self.cluster.leader())
 
     def change(self, key: str, value: str | None) -> None:
@@ -137,7 +137,7 @@ class Etcd(Client):
 
 
 class Dkron(Client):
-    def leader(self) -> "Dkron":
+    def leader(self) -> Dkron:
         return Dkron(self.cluster, int(self.call("GET", "/v1/leader")["Name"][1:]))
 
     def change(self, key: str, value: str | None) -> None:

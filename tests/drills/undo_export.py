@@ -60,7 +60,7 @@ def moments(history: History) -> Iterator[tuple[str, dict[str, dict]]]:
     yield "", definitions(history.client)
 
 
-def exports(shape: Shape, root: Path, port: int, seed: int) -> list["Export"]:
+def exports(shape: Shape, root: Path, port: int, seed: int) -> list[Export]:
     history = History(shape, root, port, str(seed))
     try:
         return [Export(history, *it) for it in moments(history)]
