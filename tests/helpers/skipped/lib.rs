@@ -24,6 +24,6 @@ fn has_name_filter() -> bool {
 
 /// The list of this run. All test programs of a run have the same parent, Cargo.
 pub fn list() -> PathBuf {
-    let program = std::env::current_exe().expect("the test program");
-    program.with_file_name(format!("skipped-{}", std::os::unix::process::parent_id()))
+    let cargo = std::os::unix::process::parent_id();
+    std::env::temp_dir().join(format!("raftlog-skipped-{cargo}"))
 }
