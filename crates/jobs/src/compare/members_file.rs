@@ -167,7 +167,7 @@ pub(super) struct Question {
 /// `nodes` has the path of each node, and the id that its files state.
 pub(super) fn template(nodes: &[(String, Option<String>)], questions: &[Question]) -> String {
     let mut text = format!(
-        "# The members of a cluster, for `raftlog recover` and `raftlog compare` with --members-file.\n\
+        "# The members of a cluster, for the flag --members-file.\n\
          # List the current voters and learners by their ids, including the lost ones: voters = [1, 4, 5]\n\
          # A replica whose id is in neither list counts as removed. A group without voters stays unknown.\n\
          version = {VERSION}\n"

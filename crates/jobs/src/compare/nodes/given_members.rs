@@ -148,8 +148,8 @@ fn refuse_other_members(recorded: &Membership, given: &[Server]) -> Result<(), S
         return Ok(());
     }
     Err(format!(
-        "the logs record the voters [{}] and the learners [{}], and the nodes act on these. Delete the two \
-         lists",
+        "the logs record the voters [{}] and the learners [{}], and the nodes act on these, so the file \
+         needs no lists for this group",
         voters.join(", "),
         learners.join(", ")
     ))

@@ -133,7 +133,7 @@ impl Shards {
             steps.push(format!(
                 "these steps assume {assumed_voters} voters in each group whose members are unknown. The \
                  surviving logs of such a group are equal, so it is safe whatever their roles are. If all of \
-                 them are learners, it gets no leader: do not wait for it"
+                 them are learners, it gets no leader, so go on without it"
             ));
         }
         steps.push("back up every remaining node before you start any of them".to_owned());
