@@ -248,8 +248,11 @@ fn an_old_log_of_another_cluster_is_not_discarded() {
 #[test]
 fn hints_work_for_an_alias_and_for_a_path_that_looks_like_a_flag() {
     let case = Case::at("boltdb/dkron-single");
-    let report = case.json("migrate dkron-single new.db --to boltdb --raft-duration 1").to_string();
-    assert!(report.contains("new.db --to boltdb\""), "{report}");
+    case.says(
+        "migrate dkron-single new.db --to boltdb --raft-duration 1",
+        2,
+        &["new.db --to boltdb\n"],
+    );
     case.run(0, "mv dkron-single ./-x");
     let said = case.run(0, "raftlog backup --copy-to=copy --out=b.tar -- -x");
     assert!(said.contains("--from-copy copy -- -x"), "{said}");

@@ -147,7 +147,11 @@ fn assert_changes_no_file(text: &str) {
     for (at, (before, word)) in [""].iter().chain(&words).zip(&words).enumerate() {
         // A remedy is called chown, a step may "truncate the" file, and Docker has `node rm`.
         let is_prose = ["--remedy", "node"].contains(before) || words.get(at + 1) == Some(&"the");
-        assert!(is_prose || !TOOLS.contains(word), "{word}: {text}");
+        // The template of the members goes into a new file, whose name raftlog has found unused.
+        let is_template = *word == ">"
+            && words[..at].contains(&"--members-template")
+            && words[at + 1].starts_with("members");
+        assert!(is_prose || is_template || !TOOLS.contains(word), "{word}: {text}");
     }
 }
 

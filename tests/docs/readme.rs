@@ -301,6 +301,8 @@ fn every_command_in_the_pages_and_in_help_parses() {
     let mut pages = pages();
     let examples = "src/commands/examples.txt";
     pages.push((examples.into(), page(examples).replace("\\\n", "")));
+    let members = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&members, "version = 1\n").expect("a file");
     let mut commands = 0;
     for (path, text) in pages {
         let mut in_code_block = path.ends_with("examples.txt");
@@ -316,7 +318,10 @@ fn every_command_in_the_pages_and_in_help_parses() {
                 .or_else(|| Some(line.find("| raftlog ")? + 2));
             let Some(start) = start else { continue };
             let mut words = shell_words(&line[start..]);
-            // This file is read while the arguments are parsed.
+            // These files are read while the arguments are parsed.
+            if let Some(flag) = words.iter().position(|word| word == "--members-file") {
+                words[flag + 1] = members.path().display().to_string();
+            }
             if let Some(flag) = words.iter().position(|word| word == "--redb-layout") {
                 words[flag + 1] = "tests/redb_layouts/layouts/unixwal.toml".to_owned();
             }
