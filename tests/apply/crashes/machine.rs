@@ -31,8 +31,14 @@ pub struct Syncs {
 /// The address and the function of the statement in the executor that is now making a sync.
 fn statement() -> String {
     let frames = format!("{:#}", Backtrace::force_capture());
-    let is_caller =
-        |frame: &&str| frame.contains("raftlog_jobs::change::") && !frame.contains("Unsynced");
+    // A frame reads `ADDRESS - <CRATE[HASH]::PATH>::FUNCTION`, and may name further types after that.
+    let is_caller = |frame: &&str| {
+        let Some((before_hash, after)) = frame.split_once('[') else { return false };
+        let Some((_, path)) = after.split_once(']') else { return false };
+        before_hash.ends_with("raftlog_jobs")
+            && path.starts_with("::change::")
+            && !path.contains("Unsynced")
+    };
     let frame = frames.lines().find(is_caller).expect("the tests are built with symbols");
     frame.split_once(':').unwrap().1.trim().to_owned()
 }
