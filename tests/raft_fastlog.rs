@@ -493,7 +493,8 @@ fn a_file_that_a_process_has_open_for_writing_is_refused() {
     expect_exit(11, &["migrate", text(&path), text(&target), "--to", "boltdb"]);
     assert!(!target.exists());
     drop(server);
-    succeed(&["inspect", text(&path)]);
+    // A program that another test is just starting has a copy of the descriptor for a moment.
+    succeed(&["inspect", text(&path), "--lock-timeout", "30s"]);
     let report = json(0, &["verify", "--json", text(&path)]);
     assert!(
         findings(&report, UNCHECKABLE).iter().any(|(_, message)| message.contains("no lock")),
