@@ -80,6 +80,16 @@ fn a_removed_replica_starts_after_its_group_has_a_leader() {
 }
 
 #[test]
+fn a_nameless_replica_that_ends_before_the_last_change_of_members_may_be_removed() {
+    let case = cluster("just-removed");
+    let result = &case.report(3, "recover n2 n4 n5")["result"];
+    assert_eq!(result["groups_without_quorum"], json!(["1"]));
+    let steps = result["steps"].to_string();
+    let (before, after) = steps.split_once("then start the empty nodes").unwrap();
+    assert!(before.contains("start only n2 and n4,") && after.contains("then start n5"), "{steps}");
+}
+
+#[test]
 fn no_step_leaves_out_the_learner_of_a_single_group() {
     let case = cluster("learner");
     case.run(

@@ -70,8 +70,9 @@ struct Replica {
     has_log: bool,
     /// Whether its id is among the current members. `None` if either is unknown.
     is_listed: Option<bool>,
-    /// Whether one of the members in its own files has been removed since. That may be itself.
-    lists_former_members: bool,
+    /// Whether its files leave open that it has been removed: they list a former member, or they list no members
+    /// and end before the last change of them.
+    may_be_removed: bool,
     role: Role,
     /// The term and the index of its last entry. `None` if it is empty.
     end: Option<(Term, LogIndex)>,
@@ -122,6 +123,7 @@ impl Shard {
         verdict: &GroupVerdict,
     ) -> Shard {
         let members = cluster.membership.as_ref();
+        let last_change = members.map(|members| (members.since.term, members.since.index));
         let has_only_current_members = |own: &Membership| {
             members.is_none_or(|current| {
                 own.servers.iter().all(|one| current.servers.iter().any(|other| other.id == one.id))
@@ -138,7 +140,11 @@ impl Shard {
             let id_of_node = node.content.identity.as_ref().map(|identity| identity.id.clone());
             let id = log.and_then(|log| log.given_id.clone()).or(id_of_node);
             let own = log.and_then(|log| log.membership.as_ref());
-            let lists_former_members = own.is_some_and(|own| !has_only_current_members(own));
+            let end = log.and_then(end_of);
+            let may_be_removed = match own {
+                Some(own) => !has_only_current_members(own),
+                None => end.is_some() && end < last_change,
+            };
             let is_listed = id
                 .as_ref()
                 .zip(members)
@@ -146,10 +152,9 @@ impl Shard {
             let role = match view {
                 None => Role::Removed,
                 Some(view) if !view.votes => Role::NonVoter,
-                Some(_) if id.is_some() || !lists_former_members => Role::Voter,
+                Some(_) if id.is_some() || !may_be_removed => Role::Voter,
                 Some(_) => Role::Doubtful,
             };
-            let end = log.and_then(end_of);
             let differs_from = view.and_then(|view| view.differs_from);
             let last_common = differs_from.map_or(end.map(|(_, last)| last), LogIndex::previous);
             replicas.push(Replica {
@@ -157,7 +162,7 @@ impl Shard {
                 id,
                 has_log: log.is_some(),
                 is_listed,
-                lists_former_members,
+                may_be_removed,
                 role,
                 end,
                 own_voters: voter_sets(own),

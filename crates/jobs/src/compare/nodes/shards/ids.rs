@@ -23,7 +23,7 @@ impl Shard {
         }
         let mut replicas = Vec::new();
         for replica in self.replicas.iter().filter(|replica| replica.has_log) {
-            let role = if replica.lists_former_members { Role::Doubtful } else { Role::Voter };
+            let role = if replica.may_be_removed { Role::Doubtful } else { Role::Voter };
             let has_commits = replica.has_commits || replica.end == self.newest();
             replicas.push(Replica { id: None, role, has_commits, ..replica.clone() });
         }
