@@ -2,7 +2,8 @@
 //! raftlog write the log back to the same tables, file format and file names. The note holds only
 //! what the log's schema (a named set of tables and an encoding) does not already imply.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +19,15 @@ use crate::formats::redb::other_tables::{Whereabouts, other_keys};
 use crate::formats::redb::schema::GroupTables;
 use crate::formats::redb::schemas::Schema;
 use raftlog_model::{LogState, SharedBytes, StableMap};
+
+/// A plan has a few versions of one group's note in use at a time.
+const RECENT_NOTES_MAX: usize = 4;
+
+thread_local! {
+    /// The notes that were parsed last, with their bytes. Most rules begin by reading the note of their group,
+    /// and a copy takes a fraction of the time of parsing.
+    static RECENT_NOTES: RefCell<VecDeque<(Vec<u8>, RedbNote)>> = const { RefCell::new(VecDeque::new()) };
+}
 
 /// The facts that the schema name does not imply, stored as JSON. Empty if there are none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -367,7 +377,15 @@ impl RedbNote {
     /// Reads a note. Returns an empty note if the bytes are not a redb note, for example because
     /// another format wrote them.
     pub fn read(note: &[u8]) -> RedbNote {
-        serde_json::from_slice(note).unwrap_or_default()
+        RECENT_NOTES.with_borrow_mut(|recent| {
+            if let Some((_, parsed)) = recent.iter().find(|(bytes, _)| bytes == note) {
+                return parsed.clone();
+            }
+            let parsed: RedbNote = serde_json::from_slice(note).unwrap_or_default();
+            recent.truncate(RECENT_NOTES_MAX - 1);
+            recent.push_front((note.to_vec(), parsed.clone()));
+            parsed
+        })
     }
 
     /// The bytes of the note; empty if all fields have their defaults.
