@@ -113,6 +113,31 @@ fn a_refused_import_changes_nothing() {
 }
 
 #[test]
+fn a_refusal_lists_only_the_first_of_many_other_tables() {
+    let case = Case::empty();
+    let database = redb::Database::create(case.path("raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let mut log = transaction.open_table(TableDefinition::<u64, &[u8]>::new("raft_log")).unwrap();
+    let entry = Entry::<Types> { log_id: log_id(3, 1, 0), payload: EntryPayload::Blank };
+    log.insert(0, &*serde_json::to_vec(&entry).unwrap()).unwrap();
+    let mut records =
+        transaction.open_table(TableDefinition::<&str, &[u8]>::new("raft_meta")).unwrap();
+    records.insert("vote", &*serde_json::to_vec(&Vote::new(3, 1u64)).unwrap()).unwrap();
+    for number in 0..50 {
+        let name = format!("tenant_{number}");
+        let mut table = transaction.open_table(TableDefinition::<&str, &str>::new(&name)).unwrap();
+        table.insert("plan", "free").unwrap();
+    }
+    drop((log, records));
+    transaction.commit().unwrap();
+    drop(database);
+
+    let builder = LogStore::<Types, Json>::builder(case.path("raft.redb.fastlog"));
+    let refusal = block_on(builder.import_redb(case.path("raft.redb")).open()).unwrap_err();
+    assert!(refusal.to_string().contains("40 more. Specify a new file"), "{refusal}");
+}
+
+#[test]
 fn a_file_with_the_group_in_its_keys_is_sent_to_migrate() {
     let case = Case::empty();
     fs::create_dir(case.path("node")).unwrap();

@@ -15,8 +15,8 @@ use raftlog_fastlog::{Batch, FastLog, Refusal, Ticket};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::formats::embedded::{NodeRecord, Record, Siblings};
 
-/// How many names of groups an error lists.
-const LISTED_MAX: usize = 10;
+/// How many names an error lists.
+pub(crate) const LISTED_MAX: usize = 10;
 
 /// A group that has passed the checks of [`open_group::check`].
 struct OpenGroup {

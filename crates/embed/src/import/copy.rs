@@ -7,6 +7,7 @@ use crate::builder::Settings;
 use crate::import::old_group::{OldGroup, cannot_import};
 use crate::import::redb_log::{never_cancel, open_checked, refuse_damage};
 use crate::import::{Progress, Work, warn};
+use crate::log::LISTED_MAX;
 use crate::lost_records::NAME_IT;
 use crate::{Error, keys, node_record};
 use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Severity};
@@ -76,7 +77,7 @@ impl<'s> Source<'s> {
         if has_vote || !may_be_hidden {
             return Ok(());
         }
-        let others = self.names_of_other_data().join(", ");
+        let others = self.names_of_other_data();
         let what = format!("expected a vote, found none, but it may be in {others}. {NAME_IT}");
         Err(Error::refused(self.path, what))
     }
@@ -90,7 +91,7 @@ impl<'s> Source<'s> {
     }
 
     /// The names of the tables and keys that are not the log's, for a message.
-    pub(super) fn names_of_other_data(&self) -> Vec<String> {
+    pub(super) fn names_of_other_data(&self) -> String {
         let tables = self.store.other_contents().into_iter();
         let mut names: Vec<_> = tables.map(|(name, _)| format!("the table {name:?}")).collect();
         if let Some(first_group) = self.groups.values().next() {
@@ -98,7 +99,11 @@ impl<'s> Source<'s> {
                 names.push(format!("the key \"{}\"", key.escape_ascii()));
             }
         }
-        names
+        if names.len() > LISTED_MAX {
+            let more = names.split_off(LISTED_MAX).len();
+            names.push(format!("{more} more"));
+        }
+        names.join(", ")
     }
 
     /// Whether raftlog's codec and the program's types decode a record of the group differently.

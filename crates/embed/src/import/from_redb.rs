@@ -97,7 +97,7 @@ fn path_for_other_tables<'s>(
     let what = format!(
         "expected only a Raft log, but also found {}. Specify a new file for them with \
          `other_tables_to`, and let the state machine open that file",
-        source.names_of_other_data().join(", ")
+        source.names_of_other_data()
     );
     Err(Error::refused(old, what))
 }
