@@ -111,7 +111,12 @@ impl LogStore {
         let old = self.group.state_without_keys()?.hard;
         let new = raft_hard_state(hard_state.term, hard_state.vote, Some(hard_state.commit));
         let has_new_vote = old.term != new.term || old.vote != new.vote;
-        self.group.set_vote(batch, new, &self.encoded(hard_state)?)?;
+        if has_new_vote || new.commit < old.commit {
+            self.group.set_vote(batch, new, &self.encoded(hard_state)?)?;
+        } else {
+            // The usual HardState of a busy node. It needs no look at the stable keys.
+            self.group.set_commit(batch, new.commit);
+        }
         Ok(if has_new_vote { Ack::Durable } else { self.group.commit_mark() })
     }
 
@@ -131,10 +136,13 @@ impl LogStore {
     pub fn submit_append(&self, entries: &[Entry]) -> Result<Persisting, Error> {
         let replaced_commit = self.replaced_commit().take();
         let Some(replaced_commit) = replaced_commit else { return self.submit_part(entries, None) };
-        let hard = self.hard_state()?;
         let last_index = self.group.bounds().map(|bounds| bounds.last().0);
         let replaces_entries = entries.first().map(|first| first.index) <= last_index;
-        if !replaces_entries || !may_share_ready(entries, &hard, replaced_commit) {
+        if !replaces_entries {
+            return self.submit_part(entries, None);
+        }
+        let hard = self.hard_state()?;
+        if !may_share_ready(entries, &hard, replaced_commit) {
             return self.submit_part(entries, None);
         }
         // The commit index is meant for the new entries, so it must not protect those that they replace.
