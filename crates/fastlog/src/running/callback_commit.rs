@@ -3,7 +3,8 @@
 //! waits until it has a batch from as many groups as before, or until no more batches arrive.
 //!
 //! It counts groups and not callbacks, because a group has one writer, which may have several batches
-//! in flight. Such a writer must not wait for itself.
+//! in flight. Such a writer must not wait for itself. If its next batch usually follows at once, the log's
+//! thread polls for that batch, which saves the time of a wake-up.
 
 use std::time::Duration;
 
@@ -49,6 +50,8 @@ pub(super) struct CallbackCommit {
     pub(super) longest: Duration,
     /// When the last expected batch arrived; `None` if none has since `ended`.
     last_arrival: Option<Duration>,
+    /// Whether the previous synced flush began within [`FIRST_BATCH_MAX`] of the end of the one before it.
+    is_busy: bool,
 }
 
 impl CallbackCommit {
@@ -81,6 +84,8 @@ impl CallbackCommit {
         self.expected_groups = waiting_groups.max(whole_round);
         self.waiting_groups = waiting_groups;
         self.has_left_batches = self.queued_groups > 0;
+        let begun = ended.saturating_sub(took);
+        self.is_busy = begun <= self.ended.saturating_add(FIRST_BATCH_MAX);
         self.ended = ended;
         self.took = took;
         self.longest = self.longest.max(took);
@@ -89,7 +94,7 @@ impl CallbackCommit {
 
     /// The time until which more batches are expected; `None` if all have arrived, or if the previous
     /// flush had a single writer.
-    pub(super) fn expects_batches_until(&self) -> Option<Duration> {
+    fn expects_batches_until(&self) -> Option<Duration> {
         if self.queued_groups.max(1) >= self.expected_groups {
             return None;
         }
@@ -99,6 +104,18 @@ impl CallbackCommit {
         let pause = (self.took / PAUSE_DIVISOR).min(PAUSE_MAX);
         let limit = self.ended.saturating_add(self.took.saturating_mul(WAIT_FACTOR));
         Some(last_arrival.saturating_add(pause).min(limit))
+    }
+
+    /// The time until which the log's thread should look for batches, and not sleep. Unlike
+    /// [`CallbackCommit::delays_flush_until`], this holds back no batch.
+    pub(super) fn polls_until(&self) -> Option<Duration> {
+        if let Some(until) = self.expects_batches_until() {
+            return Some(until);
+        }
+        if self.is_busy && self.waiting_groups > 0 {
+            return Some(self.ended.saturating_add(FIRST_BATCH_MAX));
+        }
+        None
     }
 
     /// The time until which the flush of the queue waits; `None` if it does not.
@@ -167,6 +184,18 @@ mod tests {
         commit.record_flush(15, us(600), us(200));
         submit(&mut commit, 15, us(610));
         assert!(commit.delays_flush_until().is_some());
+    }
+
+    #[test]
+    fn the_thread_polls_for_a_single_writer_only_while_it_writes_without_a_pause() {
+        let mut commit = CallbackCommit::default();
+        for (ended, polls_until) in [(1000, None), (1250, Some(us(1500))), (2000, None)] {
+            submit(&mut commit, 1, us(ended - 200));
+            assert_eq!(commit.delays_flush_until(), None);
+            commit.begin_flush();
+            commit.record_flush(1, us(ended), us(200));
+            assert_eq!(commit.polls_until(), polls_until, "after the flush at {ended}");
+        }
     }
 
     #[test]

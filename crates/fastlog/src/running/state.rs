@@ -346,7 +346,7 @@ impl State {
         if self.writer.is_none() || !self.waiters.group_commit.flusher_may_poll() {
             return None;
         }
-        self.waiters.active_callback_commit()?.expects_batches_until()
+        self.waiters.active_callback_commit()?.polls_until()
     }
 
     /// Whether a purge must flush first. This is so in two cases: the caller of the purge may have
