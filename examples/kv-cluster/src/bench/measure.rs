@@ -10,7 +10,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::node::Store;
+use super::stores::Store;
 use crate::client::Client;
 use crate::cluster::Cluster;
 use crate::types::Put;
@@ -30,7 +30,6 @@ pub struct Sample {
 }
 
 pub struct Contender {
-    pub store: Store,
     groups: usize,
     cluster: Cluster,
     /// Each is a client and its place: it takes the groups in turn.
@@ -55,7 +54,7 @@ impl Contender {
         }
         let writer = |number| (Client::new(&cluster.nodes), number * groups / clients);
         let writers = (0..clients).map(writer).collect();
-        Ok(Contender { store, groups, cluster, writers })
+        Ok(Contender { groups, cluster, writers })
     }
 
     pub async fn measure(&mut self, time: Duration) -> Result<Sample> {

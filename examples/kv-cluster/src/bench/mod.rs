@@ -1,4 +1,5 @@
-//! Client writes a second on three nodes, for FastLog, redb and the crate raft-log.
+//! Client writes a second on three nodes, for FastLog, redb and the crate raft-log. A store in memory is
+//! the limit.
 //!
 //! Every store syncs each append and vote before it acknowledges them. They differ in the commit
 //! index, which a restarted leader needs for its reads. FastLog and "redb" are safe there; redb
@@ -9,10 +10,13 @@
 //!
 //! The speed of a disk drifts, so the stores take short turns, and are compared within each round.
 
+mod alone;
 mod measure;
+mod memory_store;
 pub mod node;
 mod raft_log_store;
 mod report;
+mod stores;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -20,11 +24,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use measure::{Contender, Sample};
-use node::Store;
+use measure::Sample;
+use stores::Store;
 
 #[derive(clap::Args)]
 pub struct Options {
+    /// Measure the stores without a cluster: append, commit, read for the state machine, and purge
+    #[arg(long)]
+    alone: bool,
     /// How often each store runs in each row
     #[arg(long, default_value = "21")]
     rounds: NonZeroUsize,
@@ -49,32 +56,59 @@ pub async fn run(options: Options) -> Result<()> {
         Some(dir) => dir,
         None => std::env::current_exe()?.with_file_name(""),
     };
-    let mut rows = [(1, 1), (1, 32), (64, 1), (64, 32)].map(|(groups, clients)| Row {
-        groups,
-        clients,
-        samples: Vec::new(),
-    });
-
-    for Row { groups, clients, samples } in &mut rows {
+    // Without a cluster, each group has one client.
+    let loads: &[_] =
+        if options.alone { &[(1, 1), (64, 64)] } else { &[(1, 1), (1, 32), (64, 1), (64, 32)] };
+    let mut rows = Vec::new();
+    for &(groups, clients) in loads {
         progress(&format!("measuring {groups} groups, {clients} clients"));
         let mut contenders = Vec::new();
-        for store in Store::choices(*groups) {
-            let started = Contender::start(&dir, store, *groups, *clients).await;
-            contenders.push(started.context(store.label())?);
+        for store in Store::choices(groups) {
+            let started = if options.alone {
+                alone::Contender::start(&dir, store, groups).await.map(Contender::Alone)
+            } else {
+                measure::Contender::start(&dir, store, groups, clients)
+                    .await
+                    .map(Contender::Cluster)
+            };
+            contenders.push((store, started.context(store.label())?));
         }
+        let mut samples = Vec::new();
         for _ in 0..options.rounds.get() {
-            for one in &mut contenders {
-                samples.push((one.store, one.measure(time).await.context(one.store.label())?));
+            for (store, contender) in &mut contenders {
+                samples.push((*store, contender.measure(time).await.context(store.label())?));
             }
             // No store always runs in the wake of the same other one.
             contenders.reverse();
         }
-        for one in contenders {
-            one.finish().await?;
+        for (_, contender) in contenders {
+            contender.finish().await?;
+        }
+        rows.push(Row { groups, clients, samples });
+    }
+    report::print(&rows, options.alone, options.rounds.get(), time);
+    Ok(())
+}
+
+enum Contender {
+    Alone(alone::Contender),
+    Cluster(measure::Contender),
+}
+
+impl Contender {
+    async fn measure(&mut self, time: Duration) -> Result<Sample> {
+        match self {
+            Contender::Alone(store) => store.measure(time).await,
+            Contender::Cluster(cluster) => cluster.measure(time).await,
         }
     }
-    report::print(&rows, options.rounds.get(), time);
-    Ok(())
+
+    async fn finish(self) -> Result<()> {
+        match self {
+            Contender::Alone(store) => store.finish().await,
+            Contender::Cluster(cluster) => cluster.finish().await,
+        }
+    }
 }
 
 #[allow(clippy::print_stderr, reason = "standard output has only the tables")]

@@ -4,20 +4,22 @@ use std::time::Duration;
 
 use super::Row;
 use super::measure::{Sample, VALUE_BYTES};
-use super::node::Store;
+use super::stores::Store;
 
 /// The columns beside FastLog, each with its two settings.
-const PEERS: [(&str, [Store; 2]); 3] = [
+const PEERS: [(&str, [Store; 2]); 4] = [
     ("redb", Store::REDB),
     ("redb, commit index unsynced", Store::REDB_UNSYNCED),
     ("raft-log", Store::RAFT_LOG),
+    ("memory", [Store::Memory; 2]),
 ];
 
-pub fn print(rows: &[Row], rounds: usize, time: Duration) {
+pub fn print(rows: &[Row], alone: bool, rounds: usize, time: Duration) {
     if cfg!(debug_assertions) {
         println!("This is a debug build. Measure with --release.\n");
     }
-    println!("Client writes a second on three nodes, with values of {VALUE_BYTES} bytes.");
+    let place = if alone { "on one store without a cluster" } else { "on three nodes" };
+    println!("Client writes a second {place}, with values of {VALUE_BYTES} bytes.");
     println!(
         "Median of {rounds} interleaved rounds of {time:?}; each peer at its better setting.\n"
     );
@@ -43,7 +45,7 @@ pub fn print(rows: &[Row], rounds: usize, time: Duration) {
     }
 
     println!("\nBoth settings of each peer:\n");
-    let settings = PEERS.map(|(_, settings)| settings).concat();
+    let settings = [Store::REDB, Store::REDB_UNSYNCED, Store::RAFT_LOG].concat();
     let labels: Vec<_> = settings.iter().map(|store| store.label()).collect();
     println!("| Groups | Clients | {} |", labels.join(" | "));
     println!("|--:|--:|{}", "--:|".repeat(labels.len()));
@@ -52,6 +54,12 @@ pub fn print(rows: &[Row], rounds: usize, time: Duration) {
         println!("| {} | {} | {} |", row.groups, row.clients, cells.join(" | "));
     }
 
+    if !alone {
+        print_syncs(rows);
+    }
+}
+
+fn print_syncs(rows: &[Row]) {
     println!("\nSyncs for one client write on FastLog, with one client:\n");
     println!("| Groups | Node 1 | Node 2 | Node 3 |");
     println!("|--:|--:|--:|--:|");
