@@ -181,10 +181,14 @@ def restore(cluster: Shardkv, engine: str) -> str:
 
     compare = f"compare {directories(NODES)}"
     report = cluster.raftlog(compare, (0, AT_RISK, WARNING))
-    withdrawals = printed_commands(report, "--withdraw-grants")
-    for command in withdrawals:
-        cluster.run(command.split(), (0, WARNING))
-    if withdrawals:
+    withdrawals: list[str] = []
+    # The next comparison may name further nodes, but none twice.
+    while commands := printed_commands(report, "--withdraw-grants"):
+        for command in commands:
+            if command in withdrawals:
+                raise Failed(f"compare asks again for: {command}")
+            cluster.run(command.split(), (0, WARNING))
+        withdrawals += commands
         report = cluster.raftlog(compare, (0, AT_RISK, WARNING))
     order = [nodes_named_in(step["say"]) for step in report.get("next", []) if re.match(r"start only|then start", step["say"] or "")]
     if not order and report["exit_code"] != 0:
