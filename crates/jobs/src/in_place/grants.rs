@@ -59,8 +59,7 @@ impl Withdrawal {
                 path: path.clone(),
                 what: "this is not the log of an application on openraft, so it has no grants"
                     .to_owned(),
-                next_step: "follow the steps that `raftlog compare` prints for all nodes"
-                    .to_owned(),
+                next_step: "compare all nodes, and follow the printed steps".to_owned(),
             }
             .into());
         }

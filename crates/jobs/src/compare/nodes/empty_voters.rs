@@ -135,7 +135,7 @@ impl ApplicationCluster {
         if !self.has_known_members() {
             return Some(
                 "these steps count every given node as a voter. If one is a learner or was removed, run this command \
-                 again with --members-file, whose template `raftlog compare --members-template` prints"
+                 again with --members-file, whose template `compare --members-template` prints"
                     .to_owned(),
             );
         }

@@ -4,7 +4,7 @@
 //! or name shows that it is the leader, or if lost commits (R136) or a recorded restore prove an old copy.
 
 mod procedures;
-mod withdrawal;
+mod withdrawal_procedures;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::node::resuming::OldLeader;
 use crate::node::{Cluster, Log};
 use crate::store::servers::questions::Objection;
 
-pub(super) use withdrawal::offer_withdrawal;
+pub(super) use withdrawal_procedures::offer_withdrawal;
 
 /// A node that lacks entries which the leader in its vote has written.
 struct Suspect {

@@ -141,7 +141,7 @@ impl Shards {
             format!(
                 "this order is safe only if a voter has the most recent log of {}. If the application has \
                  learners or moves replicas, first run this command again with --members-file, whose template \
-                 `raftlog compare --members-template` prints",
+                 `compare --members-template` prints",
                 listed_groups(&first_of(doubtful))
             )
         })
