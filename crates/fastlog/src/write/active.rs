@@ -93,6 +93,12 @@ impl Active {
         Ok(())
     }
 
+    /// Starts the writeback of the frames that [`Active::write_before_sync`] has left out.
+    pub(super) fn write_out_rest(&mut self) {
+        self.file.file.write_out(self.written_out, self.end.saturating_sub(self.written_out));
+        self.written_out = self.end;
+    }
+
     /// Zero-fills `fill_step` bytes past the last frame, unless flushes are large. This is only an
     /// optimization, so errors are ignored.
     #[cold]

@@ -112,6 +112,12 @@ impl Writer {
         } else if self.syncs.unsynced_segments() > self.options.unsynced_max {
             self.syncs.sync_oldest(now, 1)?;
         }
+        if self.options.sync_mode == SyncMode::AtTheEnd
+            && let Some(active) = &mut self.active
+        {
+            // The syncs at the end would otherwise wait for one segment after the other.
+            active.write_out_rest();
+        }
         if self.is_tight()
             && let Some(active) = &mut self.active
         {
