@@ -24,6 +24,7 @@ mod modes;
 mod nonblocking;
 mod old_logs;
 mod purges;
+mod queued_batches;
 mod raft_calls;
 mod range_reads;
 mod size_limit;

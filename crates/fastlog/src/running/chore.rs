@@ -62,6 +62,8 @@ impl<T> PerChore<T> {
 pub(super) struct ChoreThreads {
     /// When each thread is due to wake up; `None` if it is not sleeping.
     pub(super) sleeping_until: PerChore<Option<Duration>>,
+    /// Whether the thread of [`Chore::Flush`] is polling, and so sees a new batch at once.
+    pub(super) is_flusher_polling: bool,
     /// Whether the threads must exit.
     pub(super) are_stopping: bool,
 }

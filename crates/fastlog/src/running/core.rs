@@ -15,6 +15,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use crossbeam_utils::CachePadded;
+
 use self::purge::Purges;
 use crate::archive::Archive;
 use crate::counters::Counters;
@@ -51,9 +53,11 @@ pub(crate) struct Core {
     progress_made: Condvar,
     /// Incremented whenever operations make progress, provided that some thread is waiting for its
     /// own batch. Polling threads watch this counter without taking the lock.
-    wakeups: AtomicU64,
+    wakeups: CachePadded<AtomicU64>,
     /// Like `wakeups`, for the thread of [`Chore::Flush`](crate::running::chore::Chore::Flush).
-    flush_wakeups: AtomicU64,
+    flush_wakeups: CachePadded<AtomicU64>,
+    /// Incremented when callbacks become ready. The thread that runs callbacks watches it.
+    new_callbacks: CachePadded<AtomicU64>,
     /// Wakes the log's own threads.
     chore_is_due: PerChore<Condvar>,
     syncs: Arc<Syncs>,
@@ -105,8 +109,9 @@ impl Core {
         Core {
             runs: cache.runs(),
             progress_made: Condvar::new(),
-            wakeups: AtomicU64::new(0),
-            flush_wakeups: AtomicU64::new(0),
+            wakeups: CachePadded::default(),
+            flush_wakeups: CachePadded::default(),
+            new_callbacks: CachePadded::default(),
             chore_is_due: PerChore::default(),
             syncs: Arc::clone(&writer.syncs),
             spares: Arc::clone(&writer.spares),

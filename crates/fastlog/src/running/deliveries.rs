@@ -6,20 +6,42 @@ use std::collections::VecDeque;
 use crate::running::watchers::Notification;
 use crate::support::threads::{ThreadId, current};
 
+/// Callbacks, ascending by operation. Those of one operation are in the order in which they were added.
+#[derive(Default)]
+pub(super) struct ReadyCallbacks(VecDeque<Notification>);
+
+impl ReadyCallbacks {
+    pub(super) fn add(&mut self, notification: Notification) {
+        if self.0.back().is_none_or(|last| last.op <= notification.op) {
+            self.0.push_back(notification);
+        } else {
+            let position = self.0.partition_point(|known| known.op <= notification.op);
+            self.0.insert(position, notification);
+        }
+    }
+
+    pub(super) fn take_first(&mut self) -> Option<Notification> {
+        self.0.pop_front()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Deliveries {
-    /// Ascending by operation.
-    pub(super) ready: VecDeque<Notification>,
+    /// Without those that `thread` has taken.
+    pub(super) ready: ReadyCallbacks,
     /// The thread that is running callbacks.
     pub(super) thread: Option<ThreadId>,
 }
 
 impl Deliveries {
-    pub(super) fn add(&mut self, notification: Notification) {
-        let position = self.ready.partition_point(|known| known.op() <= notification.op());
-        self.ready.insert(position, notification);
-    }
-
     /// Whether callbacks are ready, and no thread is running them.
     #[inline]
     pub(super) fn needs_thread(&self) -> bool {

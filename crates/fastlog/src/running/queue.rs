@@ -27,6 +27,8 @@ const COLLECT_BYTES: u64 = 1 << 20;
 /// If the last batch of a flush is at least this large, the flushing thread keeps the batch's
 /// buffer. The thread's next batch then uses memory that is still in the CPU cache.
 const LARGE_BYTES: usize = 16 << 10;
+/// About how much memory a queued rider takes besides its bytes, which are far fewer.
+const RIDER_OVERHEAD_BYTES: u64 = 256;
 /// How long the background thread waits before it writes batches that were put back.
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 
@@ -37,13 +39,15 @@ pub(super) struct Amount {
     pub(super) bytes: u64,
     /// What the batches add to the base, unless the tables show that already.
     pub(super) growth_bytes: u64,
+    /// The batches that were accepted as riders. No limit on entries applies to them.
+    pub(super) riders: u64,
 }
 
 impl Amount {
     /// The amount of a batch. A batch without entries counts as one entry, so that the queue's
     /// limit also applies to such batches.
     fn new(entries: u32, bytes: usize) -> Amount {
-        Amount { entries: entries.max(1).into(), bytes: bytes as u64, growth_bytes: 0 }
+        Amount { entries: entries.max(1).into(), bytes: bytes as u64, ..Amount::default() }
     }
 
     pub(super) fn of(batch: &Batch) -> Amount {
@@ -55,7 +59,13 @@ impl Amount {
             entries: self.entries.saturating_add(other.entries),
             bytes: self.bytes.saturating_add(other.bytes),
             growth_bytes: self.growth_bytes.saturating_add(other.growth_bytes),
+            riders: self.riders.saturating_add(other.riders),
         }
+    }
+
+    /// What counts against the queue's limit in bytes.
+    fn memory_bytes(self) -> u64 {
+        self.bytes.saturating_add(self.riders.saturating_mul(RIDER_OVERHEAD_BYTES))
     }
 }
 
@@ -115,6 +125,8 @@ pub(super) struct Queue {
     rules: Rules,
     /// Accepted batches that no flush has taken yet, in the order of the log.
     batches: Vec<Accepted>,
+    /// How many further batches were joined with these.
+    joined: usize,
     /// How many of these batches are riders.
     riders: usize,
     /// How many of them were riders until somebody began to wait for their write, but not for their
@@ -143,6 +155,7 @@ impl Queue {
         Queue {
             rules: Rules::new(promise, settings, options),
             batches: Vec::new(),
+            joined: 0,
             riders: 0,
             without_sync: 0,
             queued: Amount::default(),
@@ -162,7 +175,7 @@ impl Queue {
 
     /// The number of queued batches that are not riders.
     pub(super) fn ordinary_batches(&self) -> usize {
-        self.batches.len() - self.riders
+        self.batches.len() + self.joined - self.riders
     }
 
     /// Whether the queue holds riders and nothing else.
@@ -185,8 +198,9 @@ impl Queue {
     pub(super) fn has_room_for(&self, batch: &Batch) -> bool {
         let before = self.unwritten();
         let after = before.plus(Amount::of(batch));
-        let is_nearly_empty = before.entries == 0 && before.bytes < self.rules.bytes_max / 2;
-        let fits = after.entries <= self.rules.entries_max && after.bytes <= self.rules.bytes_max;
+        let Rules { entries_max, bytes_max, .. } = self.rules;
+        let is_nearly_empty = before.entries == 0 && before.memory_bytes() < bytes_max / 2;
+        let fits = after.entries <= entries_max && after.memory_bytes() <= bytes_max;
         is_nearly_empty || fits
     }
 
@@ -203,6 +217,21 @@ impl Queue {
             self.riders += 1;
         }
         self.batches.push(batch);
+    }
+
+    /// The last batch, if a new append that is acknowledged at `ack` may be joined with it.
+    #[inline(always)]
+    pub(super) fn last_append(&mut self, ack: Ack) -> Option<&mut Accepted> {
+        let last = self.batches.last_mut()?;
+        let is_alike = last.is_operation() && last.claim == Claim::Append && last.ack == ack;
+        if is_alike { Some(last) } else { None }
+    }
+
+    /// Records that a batch was joined with the [last one](Queue::last_append).
+    #[inline(always)]
+    pub(super) fn record_joined(&mut self, amount: Amount) {
+        self.queued = self.queued.plus(amount);
+        self.joined += 1;
     }
 
     /// Makes the flush of the queued batches due at once.
@@ -283,6 +312,7 @@ impl Queue {
         self.in_flight = std::mem::take(&mut self.queued);
         self.is_urgent = false;
         self.hold = Hold::Undecided;
+        self.joined = 0;
         self.riders = 0;
         self.without_sync = 0;
         let mut empty = Vec::new();

@@ -213,31 +213,32 @@ impl State {
         let rides = only_moves_commits && submission != Submission::Blocking;
         let mut amount = Amount::of(batch);
         if rides {
-            // Riders must not take the room of entries in the queue. Their bytes limit them.
+            // Riders must not take the room of entries in the queue. Their memory limits them.
             amount.entries = 0;
+            amount.riders = 1;
         }
         if !is_memory_first {
             amount.growth_bytes = demand.growth_bytes;
         }
 
         let ack = self.promise.ack_of(batch.entries, checked.is_vote);
-        let mut accepted = self.place(std::mem::take(&mut batch.payload));
-        accepted.op = op;
-        accepted.ack = ack;
-        accepted.entries = batch.entries;
-        accepted.rides = rides;
-        accepted.claim = match demand.claim {
+        let claim = match demand.claim {
             // These entries are acknowledged before the write can find the disk full.
             Claim::Append if is_memory_first => Claim::Compaction,
             claim => claim,
         };
-        if accepted.place.offset == FRAMES_OFFSET {
-            self.space.reduce_room(self.space.segment_overhead_bytes());
+        if claim == Claim::Append
+            && let Some(last) = self.queue.last_append(ack)
+            && self.tail.join(last, &mut batch.payload, &self.syncs)
+        {
+            last.op = op;
+            last.entries += batch.entries;
+            self.queue.record_joined(amount);
+        } else {
+            let placed = self.place(std::mem::take(&mut batch.payload));
+            let accepted = Accepted { op, ack, entries: batch.entries, rides, claim, ..placed };
+            self.enqueue(accepted, amount)?;
         }
-        if is_memory_first {
-            self.make_visible(&accepted)?;
-        }
-        self.queue.push(accepted, amount, &mut self.clock);
         if !rides {
             self.count_for_callback_commit(batch, op);
         }
@@ -257,6 +258,18 @@ impl State {
             self.record_waiter(op, mark);
         }
         Ok(Receipt { op, ack, failure: Arc::clone(&self.progress.failure), rides })
+    }
+
+    #[inline(always)]
+    fn enqueue(&mut self, accepted: Accepted, amount: Amount) -> Result<(), Error> {
+        if accepted.place.offset == FRAMES_OFFSET {
+            self.space.reduce_room(self.space.segment_overhead_bytes());
+        }
+        if self.promise.is_memory_first() {
+            self.make_visible(&accepted)?;
+        }
+        self.queue.push(accepted, amount, &mut self.clock);
+        Ok(())
     }
 
     /// A batch for several groups has one writer, so it counts only for its first group.

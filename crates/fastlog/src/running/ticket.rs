@@ -126,13 +126,14 @@ impl Ticket {
         self.watch(mark, Box::new(callback), false);
     }
 
-    fn watch(&self, mark: Ack, callback: Callback, only_wakes: bool) {
+    /// Returns whether the operation is about to finish; see [`Core::watch`].
+    fn watch(&self, mark: Ack, callback: Callback, only_wakes: bool) -> bool {
         // A callback for `Accepted` is called before the batch can fail.
         if mark > Ack::Accepted {
             self.is_settled.store(true, Ordering::Relaxed);
         }
         let failure = Arc::clone(&self.receipt.failure);
-        self.core.watch(Watcher { op: self.op(), mark, failure, callback, only_wakes });
+        self.core.watch(Watcher { op: self.op(), mark, failure, callback, only_wakes })
     }
 
     /// [`Ticket::when`] as a future. It counts as another ticket: if it is dropped without having
@@ -153,7 +154,13 @@ impl Ticket {
                 waker.wake();
             }
         };
-        self.watch(mark, Box::new(wake), true);
+        let is_imminent = self.watch(mark, Box::new(wake), true);
+        if is_imminent {
+            // The future is then ready at its first poll, and its task needs no wake-up.
+            self.core.poll_briefly(|| {
+                future.shared.try_lock().is_ok_and(|reached| reached.result.is_some())
+            });
+        }
         future
     }
 }

@@ -31,23 +31,23 @@ impl Watcher {
 
 /// A watcher whose operation is finished, with the result.
 pub(super) struct Notification {
-    watcher: Watcher,
+    pub(super) op: OpNo,
+    /// See [`Watcher::only_wakes`].
+    pub(super) only_wakes: bool,
+    callback: Callback,
     result: Result<(), Error>,
 }
 
 impl Notification {
-    pub(super) fn op(&self) -> OpNo {
-        self.watcher.op
-    }
-
-    pub(super) fn only_wakes(&self) -> bool {
-        self.watcher.only_wakes
+    fn new(watcher: Watcher, result: Result<(), Error>) -> Notification {
+        let Watcher { op, only_wakes, callback, .. } = watcher;
+        Notification { op, only_wakes, callback, result }
     }
 
     /// Calls the callback. The caller must not hold the lock, because the callback may use the log.
     pub(super) fn deliver(self) {
         // A panic must not end a thread of the log, or strand the callbacks of other groups.
-        let call = AssertUnwindSafe(|| (self.watcher.callback)(self.result));
+        let call = AssertUnwindSafe(|| (self.callback)(self.result));
         let _reported_by_the_panic_hook = catch_unwind(call);
     }
 }
@@ -133,7 +133,7 @@ impl Watchers {
             for _ in 0..list.len() {
                 let Some(watcher) = list.pop_front() else { break };
                 match watcher.outcome(marks).or_else(|| broken.cloned().map(Err)) {
-                    Some(result) => finished.push(Notification { watcher, result }),
+                    Some(result) => finished.push(Notification::new(watcher, result)),
                     // Once every watcher has been visited, the list is in order again.
                     None if visits_all => list.push_back(watcher),
                     None => {
@@ -143,7 +143,7 @@ impl Watchers {
                 }
             }
         }
-        finished.sort_by_key(|notification| notification.watcher.op);
+        finished.sort_by_key(|notification| notification.op);
         finished
     }
 }

@@ -14,7 +14,12 @@ use crate::support::watermarks::OpNo;
 use crate::tables::groups::Tables;
 use crate::write::reserve::Claim;
 
-/// An accepted batch with its position in the log.
+/// Larger batches are not joined, because copying them costs more than it saves.
+const JOINED_BATCH_BYTES_MAX: usize = 2 << 10;
+/// Joined batches are written together or not at all, so they must be small beside a nearly full disk.
+const JOINED_BYTES_MAX: usize = 64 << 10;
+
+/// An accepted batch with its position in the log, or several that were [joined](Tail::join).
 pub(crate) struct Accepted {
     /// Where the batch's first frame begins.
     pub(crate) place: FramePlace,
@@ -24,7 +29,7 @@ pub(crate) struct Accepted {
     pub(crate) later_frame_offsets: Vec<usize>,
     /// The end of the log after this batch.
     pub(crate) end: Point,
-    /// The operation number; 0 for the batches of a purge and of the bulk writer.
+    /// The number of the last operation; 0 for the batches of a purge and of the bulk writer.
     pub(crate) op: OpNo,
     pub(crate) ack: Ack,
     /// Number of entries in the batch. Only a running log counts them.
@@ -68,18 +73,12 @@ impl Tail {
         syncs: &Syncs,
         reusable: Option<Arc<Vec<u8>>>,
     ) -> Accepted {
-        let len = payload.bytes().len() as u64;
-        let offset = self.end.place.offset;
-        let has_frames = offset > FRAMES_OFFSET;
-        if has_frames && offset.saturating_add(len) > self.segment_bytes {
+        let has_frames = self.end.place.offset > FRAMES_OFFSET;
+        if has_frames && !self.fits_in_segment(&payload) {
             self.end_segment(syncs);
         }
         let place = self.end.place;
-        let ChainHead { next, previous } = self.end.head;
-        let chain = Chain { next, previous, sync_point: syncs.durable() };
-        let Chain { next, previous, .. } = payload.seal(chain, self.salt);
-        let end = FramePlace { offset: place.offset.saturating_add(len), ..place };
-        self.end = Point { place: end, head: ChainHead { next, previous } };
+        self.seal(&mut payload, syncs);
         let (bytes, later_frame_offsets) = payload.into_parts();
         let bytes = into_arc(bytes, reusable);
         Accepted {
@@ -94,6 +93,51 @@ impl Tail {
             skips_sync: false,
             claim: Claim::Append,
         }
+    }
+
+    /// Adds a small batch by copying it to the end of `last`, the batch before it. Returns false, and
+    /// changes nothing, if it needs [`Tail::add`].
+    ///
+    /// The bytes in the file are the same either way. But a flush then handles one buffer instead of
+    /// hundreds, and the submitting thread keeps its own buffer, which is in its processor's cache.
+    #[inline(always)]
+    pub(crate) fn join(
+        &mut self,
+        last: &mut Accepted,
+        payload: &mut Payload,
+        syncs: &Syncs,
+    ) -> bool {
+        let start = last.bytes.len();
+        let len = payload.bytes().len();
+        let is_small = len <= JOINED_BATCH_BYTES_MAX && start + len <= JOINED_BYTES_MAX;
+        let is_adjacent = last.end.place == self.end.place && self.fits_in_segment(payload);
+        if !is_small || !is_adjacent {
+            return false;
+        }
+        let Some(joined) = Arc::get_mut(&mut last.bytes) else { return false };
+        self.seal(payload, syncs);
+        let (bytes, later_frame_offsets) = std::mem::take(payload).into_parts();
+        joined.extend_from_slice(&bytes);
+        keep_for_reuse(bytes);
+        last.later_frame_offsets.push(start);
+        last.later_frame_offsets.extend(later_frame_offsets.iter().map(|offset| start + offset));
+        last.end = self.end;
+        true
+    }
+
+    #[inline(always)]
+    fn fits_in_segment(&self, payload: &Payload) -> bool {
+        self.end.place.offset.saturating_add(payload.bytes().len() as u64) <= self.segment_bytes
+    }
+
+    /// Completes the headers of a batch that begins at the end of the log, and moves the end past it.
+    #[inline(always)]
+    fn seal(&mut self, payload: &mut Payload, syncs: &Syncs) {
+        let ChainHead { next, previous } = self.end.head;
+        let chain = Chain { next, previous, sync_point: syncs.durable() };
+        let Chain { next, previous, .. } = payload.seal(chain, self.salt);
+        self.end.head = ChainHead { next, previous };
+        self.end.place.offset = self.end.place.offset.saturating_add(payload.bytes().len() as u64);
     }
 }
 

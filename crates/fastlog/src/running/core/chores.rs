@@ -203,7 +203,9 @@ impl Core {
             {
                 let until = polls_until.min(wakes_at);
                 state.chore_threads.sleeping_until.set(chore, Some(until));
+                state.chore_threads.is_flusher_polling = true;
                 state = self.poll(state, &self.flush_wakeups, now, until);
+                state.chore_threads.is_flusher_polling = false;
             } else {
                 state.chore_threads.sleeping_until.set(chore, Some(wakes_at));
                 let woken = self.chore_is_due.get(chore).wait_timeout(state, timeout);

@@ -2,6 +2,7 @@
 //! threads, and their callbacks are called afterwards.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use super::{Core, Locked};
 use crate::error::Error;
@@ -11,6 +12,10 @@ use crate::running::state::{Receipt, State};
 use crate::running::waiters::Role;
 use crate::running::watchers::Watcher;
 use crate::support::threads::{Condvar, current};
+
+/// About the time that it takes to put a thread to sleep and to wake it up. A write to the page cache
+/// takes a fraction of that.
+const IMMINENT_POLL_MAX: Duration = Duration::from_micros(30);
 
 /// The sleeping threads that have work because of a new watcher.
 #[must_use]
@@ -27,7 +32,9 @@ impl ThreadsToWake<'_> {
 impl Core {
     /// Adds a watcher. If its operation is already finished, this thread calls it, unless a thread
     /// is running callbacks already.
-    pub(crate) fn watch(&self, watcher: Watcher) {
+    ///
+    /// Returns whether the operation is about to finish: the log's thread is awake, and needs no sync.
+    pub(crate) fn watch(&self, watcher: Watcher) -> bool {
         let mut state = self.state();
         let is_finished = watcher.outcome(&state.progress.marks).is_some();
         let sleepers = self.add_watcher(&mut state, watcher);
@@ -37,11 +44,21 @@ impl Core {
         if is_finished || broken.is_some() {
             sleepers.wake();
             self.notify(state, broken.as_ref());
-            return;
+            return false;
         }
+        let is_imminent = state.chore_threads.is_flusher_polling && state.queue.flush_skips_sync();
         // Release the lock first, or the threads would wake up only to wait for it.
         drop(state);
         sleepers.wake();
+        is_imminent
+    }
+
+    /// Yields the processor until `is_finished`, for at most [`IMMINENT_POLL_MAX`].
+    pub(in crate::running) fn poll_briefly(&self, is_finished: impl Fn() -> bool) {
+        let begun = self.clock.monotonic();
+        while !is_finished() && self.clock.monotonic().abs_diff(begun) < IMMINENT_POLL_MAX {
+            std::thread::yield_now();
+        }
     }
 
     pub(super) fn add_watcher(&self, state: &mut State, watcher: Watcher) -> ThreadsToWake<'_> {
@@ -82,13 +99,12 @@ impl Core {
             return;
         }
         let marks = state.progress.marks;
-        let mut wakeups = Vec::new();
-        for notification in state.waiters.watchers.take_finished(&marks, broken) {
-            if notification.only_wakes() {
-                wakeups.push(notification);
-            } else {
-                state.waiters.deliveries.add(notification);
-            }
+        let mut wakeups = state.waiters.watchers.take_finished(&marks, broken);
+        for notification in wakeups.extract_if(.., |notification| !notification.only_wakes) {
+            state.waiters.deliveries.ready.add(notification);
+        }
+        if !state.waiters.deliveries.ready.is_empty() {
+            self.new_callbacks.fetch_add(1, Ordering::Relaxed);
         }
         let has_callbacks = state.waiters.deliveries.needs_thread();
         self.wake(state);
@@ -107,17 +123,27 @@ impl Core {
             return;
         }
         state.waiters.deliveries.thread = Some(current().id());
+        // They run without a lock in between, for which they would compete with the writers that they wake.
+        let mut taken = std::mem::take(&mut state.waiters.deliveries.ready);
         // Callbacks may become ready as fast as they run, and this thread has its own work to return to.
-        let mut share = state.waiters.deliveries.ready.len();
-        while let Some(notification) = state.waiters.deliveries.ready.pop_front() {
+        let mut share = taken.len();
+        while !taken.is_empty() && (share > 0 || !self.has_flush_thread(&state)) {
+            let seen = self.new_callbacks.load(Ordering::Relaxed);
             drop(state);
-            notification.deliver();
+            while let Some(notification) = taken.take_first() {
+                notification.deliver();
+                share = share.saturating_sub(1);
+                // A new callback may have to run before the remaining ones.
+                if share == 0 || self.new_callbacks.load(Ordering::Relaxed) != seen {
+                    break;
+                }
+            }
             state = self.state();
-            share = share.saturating_sub(1);
-            if share == 0 && self.has_flush_thread(&state) {
-                break;
+            while let Some(notification) = state.waiters.deliveries.ready.take_first() {
+                taken.add(notification);
             }
         }
+        state.waiters.deliveries.ready = taken;
         state.waiters.deliveries.thread = None;
         if state.waiters.deliveries.needs_thread() {
             self.flush_wakeups.fetch_add(1, Ordering::Relaxed);
