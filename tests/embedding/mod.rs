@@ -4,6 +4,7 @@
 mod adapter;
 mod applied_index;
 mod awkward_stores;
+mod commits;
 mod copied_log;
 mod exact_values;
 mod failed_reads;

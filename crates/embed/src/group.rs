@@ -13,8 +13,7 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Durability};
 use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal};
 use raftlog_model::{
-    Entry, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableMap,
-    StableValue,
+    Entry, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
 };
 use raftlog_store_core::formats::embedded::{GroupLayout, Record, with_lookup};
 
@@ -77,8 +76,7 @@ impl Group {
     /// The indexes of the entries. Unlike [`Group::state`], this copies no keys.
     #[doc(hidden)]
     pub fn bounds(&self) -> Option<IndexRange> {
-        let engine = self.engine();
-        IndexRange::new(engine.first_index(self.number)?, engine.last_index(self.number)?)
+        self.engine().raft_state(self.number)?.bounds
     }
 
     /// Like [`Group::state`]. A group that was removed must not look like one that has never voted.
@@ -90,13 +88,14 @@ impl Group {
         Ok(self.engine().state(self.number).ok_or(Refusal::UnknownGroup { group: self.number })?)
     }
 
-    /// [`Group::known_state`] with no stable keys, for the calls that a node makes for each entry.
+    /// [`Group::known_state`] without the stable keys, the schema and the note, for the calls that a node
+    /// makes for each entry.
     #[doc(hidden)]
-    pub fn state_without_keys(&self) -> Result<LogState, Error> {
-        if let Some(draft) = &self.draft {
-            return Ok(LogState { stable: StableMap::new(), ..LogState::clone(draft) });
+    pub fn raft_state(&self) -> Result<LogState, Error> {
+        if self.draft.is_some() {
+            return self.known_state();
         }
-        let state = self.engine().state_without_keys(self.number);
+        let state = self.engine().raft_state(self.number);
         Ok(state.ok_or(Refusal::UnknownGroup { group: self.number })?)
     }
 
@@ -151,6 +150,7 @@ impl Group {
     /// Removes the entries from `first` on.
     pub fn truncate(&self, batch: &mut Batch, first: LogIndex) {
         self.membership_places().known.retain(|index| *index < first);
+        self.records.newest_entries().forget_from(first);
         if let Some(bounds) = self.bounds()
             && first <= bounds.last()
         {

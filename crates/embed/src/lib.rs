@@ -26,6 +26,7 @@ mod keys;
 mod log;
 mod lost_records;
 mod neighbours;
+mod newest_entries;
 mod node_record;
 mod open_group;
 mod persisting;

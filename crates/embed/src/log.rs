@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
 
 use crate::builder::Settings;
 use crate::open_group::Checked;
+use crate::persisting::AwaitedWrite;
 use crate::records::Records;
 use crate::resume::ResumeRule;
 use crate::{Error, Group, Persisting, node_record, open_group, tables_file};
@@ -239,7 +240,7 @@ impl Log {
         let ticket = self.engine.submit_held(batch)?;
         open_groups.remove(&number);
         self.engine.purge_after_flush()?;
-        Ok(Persisting { writes: vec![(Arc::new(ticket), Ack::Durable)] })
+        Ok(Persisting { newest: Some(Arc::new(AwaitedWrite::after(None, ticket, Ack::Durable))) })
     }
 
     /// The error for a log that has other groups than the program has `expected`.

@@ -17,8 +17,29 @@ use raftlog_fastlog::policy::Ack;
 #[must_use = "wait for it before the node acts on the write, or sends the persisted messages of a Ready"]
 #[non_exhaustive]
 pub struct Persisting {
-    /// Each batch, with the stage that it must reach.
-    pub(crate) writes: Vec<(Arc<Ticket>, Ack)>,
+    pub(crate) newest: Option<Arc<AwaitedWrite>>,
+}
+
+/// A batch, with the stage that it must reach.
+pub(crate) struct AwaitedWrite {
+    ticket: Ticket,
+    mark: Ack,
+    /// The group's newest earlier write that must reach a later stage. Writes reach each stage in order,
+    /// so this write stands for all the others.
+    earlier: Option<Arc<AwaitedWrite>>,
+}
+
+impl AwaitedWrite {
+    /// The write that follows `previous` in its group.
+    pub(crate) fn after(previous: Option<Arc<AwaitedWrite>>, ticket: Ticket, mark: Ack) -> Self {
+        let mut earlier = previous;
+        while let Some(write) = &earlier
+            && write.mark <= mark
+        {
+            earlier = write.earlier.clone();
+        }
+        AwaitedWrite { ticket, mark, earlier }
+    }
 }
 
 impl Persisting {
@@ -27,8 +48,8 @@ impl Persisting {
     /// # Errors
     /// If the write or the sync fails. The log must then be opened again.
     pub fn wait(self) -> Result<(), Error> {
-        for (ticket, mark) in self.writes {
-            ticket.wait_for(mark)?;
+        for write in self.writes() {
+            write.ticket.wait_for(write.mark)?;
         }
         Ok(())
     }
@@ -38,10 +59,19 @@ impl Persisting {
     /// # Errors
     /// As [`Persisting::wait`].
     pub async fn done(self) -> Result<(), Error> {
-        for (ticket, mark) in self.writes {
-            ticket.reaching(mark).await?;
+        for write in self.writes() {
+            write.ticket.reaching(write.mark).await?;
         }
         Ok(())
+    }
+
+    /// The oldest write comes first, because its sync may cover the others.
+    fn writes(&self) -> impl Iterator<Item = &AwaitedWrite> {
+        // There is at most one write for each of the three stages.
+        let newest = self.newest.as_deref();
+        let middle = newest.and_then(|write| write.earlier.as_deref());
+        let oldest = middle.and_then(|write| write.earlier.as_deref());
+        [oldest, middle, newest].into_iter().flatten()
     }
 }
 

@@ -10,12 +10,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::builder::Settings;
 use crate::keys::Key;
+use crate::newest_entries::NewestEntries;
+use crate::persisting::AwaitedWrite;
 use crate::purged_members::MembershipPlaces;
 use crate::resume::Run;
 use crate::{Error, Value};
+use raftlog_fastlog::Batch;
 use raftlog_fastlog::format::GroupNo;
-use raftlog_fastlog::policy::Ack;
-use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::{HardState, LogState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{GroupLayout, Record};
@@ -43,8 +44,8 @@ pub(crate) struct Records {
     has_opaque_mark: AtomicBool,
     run: Mutex<Run>,
     membership_places: Mutex<MembershipPlaces>,
-    /// For each stage, the newest write that has to reach it. The oldest write comes first.
-    awaited_writes: Mutex<Vec<(Arc<Ticket>, Ack)>>,
+    newest_entries: Mutex<NewestEntries>,
+    newest_write: Mutex<Option<Arc<AwaitedWrite>>>,
 }
 
 fn codec_error(settings: &Settings, why: String) -> Error {
@@ -73,7 +74,8 @@ impl Records {
             has_opaque_mark: AtomicBool::new(has_opaque_mark),
             run: Mutex::default(),
             membership_places: Mutex::default(),
-            awaited_writes: Mutex::default(),
+            newest_entries: Mutex::default(),
+            newest_write: Mutex::default(),
         }
     }
 
@@ -101,8 +103,12 @@ impl Records {
         self.membership_places.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn awaited_writes(&self) -> MutexGuard<'_, Vec<(Arc<Ticket>, Ack)>> {
-        self.awaited_writes.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn newest_entries(&self) -> MutexGuard<'_, NewestEntries> {
+        self.newest_entries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn newest_write(&self) -> MutexGuard<'_, Option<Arc<AwaitedWrite>>> {
+        self.newest_write.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn run(&self) -> MutexGuard<'_, Run> {

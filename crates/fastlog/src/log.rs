@@ -315,11 +315,10 @@ impl FastLog {
         Some(state)
     }
 
-    /// [`FastLog::state`] with no stable keys, so the time does not depend on their number.
+    /// [`FastLog::state`] without the stable keys, the schema and the note, whose copies take time.
     #[doc(hidden)]
-    pub fn state_without_keys(&self, group: GroupNo) -> Option<LogState> {
-        let (state, _) = self.core.state().tables.group(group)?.state();
-        Some(state)
+    pub fn raft_state(&self, group: GroupNo) -> Option<LogState> {
+        Some(self.core.state().tables.group(group)?.raft_state())
     }
 
     /// A group's part of [`Counters::live_bytes`]; 0 if there is no such group.
@@ -357,6 +356,13 @@ impl FastLog {
     /// [`FastLog::read`] do.
     pub fn entries_in_memory(&self, group: GroupNo, range: IndexRange) -> Option<Vec<Entry>> {
         self.core.entries_in_memory(group, range)
+    }
+
+    /// Like [`FastLog::entries_in_memory`], for entries that are read only a few times. It takes the lock,
+    /// but spares each append the work of keeping its entries readable without the lock.
+    #[doc(hidden)]
+    pub fn entries_under_lock(&self, group: GroupNo, range: IndexRange) -> Option<Vec<Entry>> {
+        self.core.entries_under_lock(group, range)
     }
 
     /// Streams the entries of `range` that are visible now, in index order. Payloads may share

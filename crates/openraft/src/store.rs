@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 use crate::Codec;
 use crate::threads::unblock;
-use crate::types::{Types, check_readable, id_value, members_in_json, vote_value};
+use crate::types::{Types, check_readable, encode, id_value, members_in_json, vote_value};
 use raftlog_embed::{Error, Group, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
@@ -23,6 +23,13 @@ const READ_RETRIES_MAX: u32 = 100;
 pub(crate) struct Store<T, K> {
     pub(crate) group: Group,
     types: PhantomData<fn() -> (T, K)>,
+}
+
+/// The encoded entries of an append.
+struct NewRows {
+    rows: Vec<(LogId, Vec<u8>)>,
+    /// The index of the last entry, and the encoded id of its leader.
+    last: Option<(LogIndex, Vec<u8>)>,
 }
 
 impl<T, K> From<Group> for Store<T, K> {
@@ -173,7 +180,7 @@ impl<T: Types, K: Codec> Store<T, K> {
     ) -> Result<Vec<T::Entry>, Error> {
         let bytes_max = if is_limited { LIMITED_READ_BYTES } else { usize::MAX };
         let Some(range) = range else { return Ok(Vec::new()) };
-        let entries = match self.group.engine().entries_in_memory(self.group.number(), range) {
+        let entries = match self.group.engine().entries_under_lock(self.group.number(), range) {
             Some(entries) => entries,
             None => self.off_runtime(move |group| read_from_disk(group, range, bytes_max)).await?,
         };
@@ -184,6 +191,19 @@ impl<T: Types, K: Codec> Store<T, K> {
 
     async fn log_id_at(&self, index: Option<LogIndex>) -> Result<Option<T::LogId>, Error> {
         Ok(self.entries(index.map(IndexRange::single), false).await?.first().map(T::log_id_of))
+    }
+
+    /// Whether the log has the entry `id`, and not another one at its index.
+    async fn has_entry(&self, id: &T::LogId) -> Result<bool, Error> {
+        let index = T::plain(id).index;
+        if self.group.has_new_entry(index, &self.encoded_leader(id)?) {
+            return Ok(true);
+        }
+        Ok(self.log_id_at(Some(index)).await?.as_ref() == Some(id))
+    }
+
+    fn encoded_leader(&self, id: &T::LogId) -> Result<Vec<u8>, Error> {
+        encode::<K>(T::leader_of(id)).map_err(|why| self.group.codec_error(&why))
     }
 
     /// The last purged entry, and the last entry.
@@ -216,8 +236,10 @@ impl<T: Types, K: Codec> Store<T, K> {
     pub(crate) async fn save_committed(&self, committed: Option<T::LogId>) -> Result<(), Error> {
         let group = &self.group;
         let value = committed.as_ref().map(|id| self.storable(id, id_value::<T, K>)).transpose()?;
-        let id_in_log = self.log_id_at(value.as_ref().map(|value| value.id.index)).await?;
-        let is_in_log = id_in_log.is_some() && id_in_log == committed;
+        let is_in_log = match &committed {
+            Some(id) => self.has_entry(id).await?,
+            None => false,
+        };
         let mut batch = Batch::new();
         group.save_committed(&mut batch, value, is_in_log)?;
         let mark = group.follow_membership(&mut batch, group.commit_mark())?;
@@ -233,7 +255,7 @@ impl<T: Types, K: Codec> Store<T, K> {
         entries: impl IntoIterator<Item = T::Entry>,
     ) -> Result<Ticket, Error> {
         let group = &self.group;
-        let rows = self.rows_to_append(entries)?;
+        let NewRows { rows, last } = self.rows_to_append(entries)?;
         let mut batch = Batch::new();
         group.append(&mut batch, rows)?;
         let usual_mark = if T::APPENDS_BEFORE_SENDING {
@@ -244,17 +266,22 @@ impl<T: Types, K: Codec> Store<T, K> {
         };
         let mark = group.follow_membership(&mut batch, usual_mark)?;
         // An empty batch is submitted too, so that callbacks run in the order of the appends.
-        self.write(batch, mark).await
+        let ticket = self.write(batch, mark).await?;
+        if let Some((index, leader)) = last {
+            group.note_last_entry(index, leader);
+        }
+        Ok(ticket)
     }
 
-    /// Encodes and checks `entries`, and returns each with its id.
+    /// Encodes and checks `entries`.
     fn rows_to_append(
         &self,
         entries: impl IntoIterator<Item = T::Entry>,
-    ) -> Result<Vec<(LogId, Vec<u8>)>, Error> {
+    ) -> Result<NewRows, Error> {
         let group = &self.group;
-        let purged = group.state_without_keys()?.compacted;
+        let purged = group.raft_state()?.compacted;
         let mut rows = Vec::new();
+        let mut last_id = None;
         for entry in entries {
             let log_id = T::log_id_of(&entry);
             let id = T::plain(&log_id);
@@ -265,8 +292,13 @@ impl<T: Types, K: Codec> Store<T, K> {
             let row = encode_entry::<T, K>(&entry).map_err(|why| group.codec_error(&why))?;
             admit::<T, K>(group, id.index, &row, |found| *found == log_id)?;
             rows.push((id, row));
+            last_id = Some(log_id);
         }
-        Ok(rows)
+        let last = match &last_id {
+            Some(id) => Some((T::plain(id).index, self.encoded_leader(id)?)),
+            None => None,
+        };
+        Ok(NewRows { rows, last })
     }
 
     pub(crate) async fn truncate(&self, first: u64) -> Result<(), Error> {
@@ -299,7 +331,7 @@ impl<T: Types, K: Codec> Store<T, K> {
         let purge_mark = self.storable(last, id_value::<T, K>)?;
         let index = purge_mark.id.index;
         // If the log lacks that entry, a snapshot was installed, and only the state machine has its membership.
-        let is_in_log = self.log_id_at(Some(index)).await.is_ok_and(|id| id.as_ref() == Some(last));
+        let is_in_log = self.has_entry(last).await.unwrap_or(false);
         let mut members = None;
         if is_in_log {
             members = self

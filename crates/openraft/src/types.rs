@@ -30,6 +30,8 @@ pub(crate) trait Types: 'static {
     fn members_in_json(entry: &Self::Entry) -> Option<serde_json::Result<String>>;
     /// The index and the term of a log id.
     fn plain(id: &Self::LogId) -> LogId;
+    /// The id of the leader that has created the entry `id`.
+    fn leader_of(id: &Self::LogId) -> &impl Serialize;
     fn term_of(vote: &Self::Vote) -> Term;
     /// The node that the vote is for, as [`node_id_text`] writes it.
     fn candidate_of(vote: &Self::Vote) -> Option<String>;
@@ -39,7 +41,7 @@ pub(crate) trait Types: 'static {
     fn in_next_term(vote: &Self::Vote) -> Option<Self::Vote>;
 }
 
-fn encode<K: Codec>(value: &impl Serialize) -> Result<Vec<u8>, String> {
+pub(crate) fn encode<K: Codec>(value: &impl Serialize) -> Result<Vec<u8>, String> {
     K::encode(value).map_err(|why| format!("cannot encode a value in {}: {why}", K::NAME))
 }
 

@@ -120,6 +120,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         LogId { index: LogIndex(id.index()), term: term_in(id.committed_leader_id()) }
     }
 
+    fn leader_of(id: &LogIdOf<C>) -> &impl serde::Serialize {
+        id.committed_leader_id()
+    }
+
     fn term_of(vote: &VoteOf<C>) -> Term {
         Term(vote.leader_id().term().as_u64().unwrap_or_default())
     }

@@ -53,6 +53,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         raftlog_model::LogId { index: LogIndex(id.index), term: Term(id.leader_id.term) }
     }
 
+    fn leader_of(id: &Self::LogId) -> &impl serde::Serialize {
+        &id.leader_id
+    }
+
     fn term_of(vote: &Self::Vote) -> Term {
         Term(vote.leader_id.term)
     }

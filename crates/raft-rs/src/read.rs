@@ -5,8 +5,13 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::{Error, LogStore, decode, decode_known, log_id};
-use raftlog_model::{Candidate, IndexRange, LogIndex, Term};
+use raftlog_model::{Candidate, IndexRange, LogIndex, LogState, Term};
 use raftlog_store_core::formats::embedded::Record;
+
+/// Up to this many entries, setting up a stream costs more than taking them all from memory.
+const SHORT_READ_ENTRIES: u64 = 32;
+
+type StoredEntry = Result<raftlog_model::Entry, raftlog_fastlog::Error>;
 
 fn failed(error: impl Into<Error>) -> raft::Error {
     StorageError::Other(Box::new(error.into())).into()
@@ -36,7 +41,7 @@ impl LogStore {
     }
 
     pub(crate) fn hard_state(&self) -> Result<HardState, Error> {
-        let stored = self.group.state_without_keys()?.hard;
+        let stored = self.group.raft_state()?.hard;
         let mut hard = HardState::default();
         // A vote from another term no longer counts, and raft-rs uses 0 for no vote.
         let vote = stored.vote.filter(|vote| vote.term.is_none() || vote.term == stored.term);
@@ -57,7 +62,10 @@ impl LogStore {
     /// The index before the first entry that raft-rs may read, and its term. This is usually the last
     /// compacted entry, but a log from redb may not record that entry.
     pub(crate) fn base(&self) -> (u64, Option<Term>) {
-        let state = self.group.state_without_keys().unwrap_or_default();
+        self.base_in(&self.group.raft_state().unwrap_or_default())
+    }
+
+    fn base_in(&self, state: &LogState) -> (u64, Option<Term>) {
         let covered = state.compacted.or(state.snapshot_id()).unwrap_or(log_id(0, 0));
         match state.bounds.map(IndexRange::first) {
             // The log is complete.
@@ -72,6 +80,17 @@ impl LogStore {
             // The log is empty, or begins right after the compacted entries.
             _ => (covered.index.0, Some(covered.term)),
         }
+    }
+
+    /// The entries of `range`. A long range is streamed, because the caller may stop after a few entries.
+    fn stored_entries(&self, range: IndexRange) -> Box<dyn Iterator<Item = StoredEntry>> {
+        let engine = self.group.engine();
+        if range.count() <= SHORT_READ_ENTRIES
+            && let Some(entries) = engine.entries_under_lock(self.group.number(), range)
+        {
+            return Box::new(entries.into_iter().map(Ok));
+        }
+        Box::new(engine.entries(self.group.number(), range).map(|placed| Ok(placed?.entry)))
     }
 
     /// The stored snapshot. A log from redb may have only its metadata.
@@ -103,21 +122,23 @@ impl Storage for LogStore {
         max_size: impl Into<Option<u64>>,
         _context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
-        if low < self.first_index()? {
+        let state = self.group.raft_state().unwrap_or_default();
+        let (base, _) = self.base_in(&state);
+        if low <= base {
             return Err(StorageError::Compacted.into());
         }
-        if high > self.last_index()?.saturating_add(1) {
+        let last = state.bounds.map_or(base, |bounds| bounds.last().0);
+        if high > last.saturating_add(1) {
             return Err(StorageError::Unavailable.into());
         }
-        let range = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1)));
-        let stored = range
-            .into_iter()
-            .flat_map(|range| self.group.engine().entries(self.group.number(), range));
+        let Some(range) = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1))) else {
+            return Ok(Vec::new());
+        };
         let limit = max_size.into().unwrap_or(u64::MAX);
         let mut size = 0;
         let mut entries: Vec<Entry> = Vec::new();
-        for placed in stored {
-            let entry = placed.map_err(|error| self.unreadable(low, error))?.entry;
+        for stored in self.stored_entries(range) {
+            let entry = stored.map_err(|error| self.unreadable(low, error))?;
             let row = self.group.row(&entry).map_err(failed)?;
             size += row.len() as u64;
             // raft-rs wants at least one entry, however large it is.
@@ -127,7 +148,7 @@ impl Storage for LogStore {
             entries.push(self.decoded("an entry", &row).map_err(failed)?);
         }
         // A compaction may have removed the first entries since the check above.
-        if low < high && entries.first().is_none_or(|first| first.index != low) {
+        if entries.first().is_none_or(|first| first.index != low) {
             return Err(self.unreadable(low, raftlog_fastlog::Error::Gone { index: LogIndex(low) }));
         }
         Ok(entries)

@@ -94,6 +94,9 @@ impl LogStore {
     }
 
     fn add_entries(&self, batch: &mut Batch, entries: &[Entry]) -> Result<(), Error> {
+        if entries.is_empty() {
+            return Ok(());
+        }
         let mut rows = Vec::with_capacity(entries.len());
         for entry in entries {
             rows.push((log_id(entry.index, entry.term), self.encoded(entry)?));
@@ -108,7 +111,7 @@ impl LogStore {
         batch: &mut Batch,
         hard_state: &HardState,
     ) -> Result<Ack, Error> {
-        let old = self.group.state_without_keys()?.hard;
+        let old = self.group.raft_state()?.hard;
         let new = raft_hard_state(hard_state.term, hard_state.vote, Some(hard_state.commit));
         let has_new_vote = old.term != new.term || old.vote != new.vote;
         if has_new_vote || new.commit < old.commit {
@@ -169,7 +172,7 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
-        let stored = self.group.state_without_keys()?.hard;
+        let stored = self.group.raft_state()?.hard;
         *self.replaced_commit() = Some(stored.commit.unwrap_or_default());
         self.submit_part(&[], Some(hard))
     }
@@ -232,7 +235,7 @@ impl LogStore {
 
     fn commit_batch(&self, index: u64) -> Result<Option<Batch>, Error> {
         let commit = Some(LogIndex(index));
-        if commit <= self.group.state_without_keys()?.hard.commit {
+        if commit <= self.group.raft_state()?.hard.commit {
             return Ok(None);
         }
         let mut batch = Batch::new();

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
+use crate::persisting::AwaitedWrite;
 use crate::purged_members::MembershipPlaces;
 use crate::records::{Readability, Records};
 use crate::resume::ResumeRule;
@@ -53,22 +54,31 @@ impl Group {
     /// Adds a write to those of this group that must each reach a stage, and returns them all.
     pub(crate) fn add_awaited_write(&self, ticket: Ticket, mark: Ack) -> Persisting {
         let mark = self.stage_to_await(mark);
-        let mut awaited = self.records.awaited_writes();
-        // Writes reach each stage in order, so this write stands for all that need no later stage.
-        awaited.retain(|(_, earlier_mark)| *earlier_mark > mark);
-        awaited.push((Arc::new(ticket), mark));
-        Persisting { writes: awaited.clone() }
+        let mut newest = self.records.newest_write();
+        *newest = Some(Arc::new(AwaitedWrite::after(newest.take(), ticket, mark)));
+        Persisting { newest: newest.clone() }
     }
 
     /// The result of a call that has nothing to write. An earlier call may have submitted the same change, so
     /// it is done only when the earlier writes are.
     pub fn earlier_writes(&self) -> Persisting {
-        Persisting { writes: self.records.awaited_writes().clone() }
+        Persisting { newest: self.records.newest_write().clone() }
     }
 
     /// Says that the entry `index`, which is about to be appended, changes the members.
     pub fn note_membership(&self, index: LogIndex) {
         self.membership_places().known.insert(index);
+    }
+
+    /// Says that the log now ends with the entry `last`, which the encoded `leader` has created.
+    pub fn note_last_entry(&self, last: LogIndex, leader: Vec<u8>) {
+        self.records.newest_entries().record_append(last, leader);
+    }
+
+    /// Whether the log is known, without a read, to have an entry of the encoded `leader` at `index`.
+    pub fn has_new_entry(&self, index: LogIndex, leader: &[u8]) -> bool {
+        self.records.newest_entries().contains(index, leader)
+            && self.bounds().is_some_and(|bounds| bounds.contains(index))
     }
 
     pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {
@@ -91,6 +101,9 @@ impl Group {
     pub fn append(&self, batch: &mut Batch, rows: Vec<(LogId, Vec<u8>)>) -> Result<(), Error> {
         let entries: Vec<_> =
             rows.into_iter().map(|(id, row)| self.layout().entry(id, row)).collect();
+        if let Some(first) = entries.first() {
+            self.records.newest_entries().forget_from(first.index);
+        }
         // An entry gets a note if raftlog's codec has read its row.
         let has_unread_row = entries.iter().any(|entry| entry.extra.note.is_empty());
         if has_unread_row {
@@ -161,7 +174,7 @@ impl Group {
         committed: Option<Value>,
         is_in_log: bool,
     ) -> Result<(), Error> {
-        let state = self.state_without_keys()?;
+        let state = self.raft_state()?;
         let index = committed.as_ref().map(|value| value.id.index);
         // This also holds if nothing is committed.
         let is_purged = index <= state.compacted.map(|id| id.index);

@@ -522,7 +522,10 @@ impl Payload {
     }
 
     fn begin_frame(&mut self) {
-        if !self.bytes.is_empty() {
+        if self.bytes.is_empty() {
+            // A small record then needs no second allocation.
+            self.bytes.reserve(RECORD_OVERHEAD_BYTES);
+        } else {
             self.later_starts.push(self.bytes.len());
         }
         self.bytes.extend_from_slice(&[0; FRAME_HEADER_BYTES]);

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use crate::format::{FramePlace, GroupNo, SegmentNo};
 use crate::options::Memory;
-use crate::read::block::{Block, end_of};
+use crate::read::block::Block;
 use crate::read::runs::{Publisher, ReleasedRun, Runs};
 use crate::tables::groups::{Edit, Tables};
 use crate::tables::index::Span;
@@ -177,28 +177,27 @@ impl FrameCache {
 
     /// Moves the written batches from `recent` to `blocks`, and joins adjacent batches.
     fn join(&mut self, tables: &mut Tables) {
-        let mut joined: Vec<(FramePlace, Vec<u8>)> = Vec::new();
-        let mut batch_places = Vec::new();
         let count = self.written.min(self.recent.len());
-        for batch in self.recent.drain(..count) {
-            batch_places.push(batch.place);
-            match joined.last_mut() {
-                Some((place, bytes)) if end_of(*place, bytes.len()) == batch.place => {
-                    bytes.extend_from_slice(&batch.bytes);
-                }
-                _ => joined.push((batch.place, batch.bytes.to_vec())),
-            }
-        }
+        let batches = Vec::from_iter(self.recent.drain(..count));
         self.written = 0;
         self.written_bytes = 0;
         let mut released = Vec::new();
-        for place in batch_places {
-            released.extend(self.publisher.release(place));
+        for batch in &batches {
+            released.extend(self.publisher.release(batch.place));
         }
-        for (place, bytes) in joined {
-            self.insert(Block { place, bytes: SharedBytes::from(bytes) });
+        for adjacent in batches.chunk_by(|one, next| one.end() == next.place) {
+            self.insert_joined(adjacent);
         }
         self.publish_again(tables, released);
+    }
+
+    fn insert_joined(&mut self, adjacent: &[Block]) {
+        let Some(first) = adjacent.first() else { return };
+        let mut bytes = Vec::with_capacity(adjacent.iter().map(|batch| batch.bytes.len()).sum());
+        for batch in adjacent {
+            bytes.extend_from_slice(&batch.bytes);
+        }
+        self.insert(Block { place: first.place, bytes: SharedBytes::from(bytes) });
     }
 
     /// Publishes the entries of `released` runs again, now in the joined blocks, if any of their

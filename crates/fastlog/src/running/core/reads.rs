@@ -10,6 +10,7 @@ use crate::options::Memory;
 use crate::read::block::Block;
 use crate::read::range::{Lookup, RangeReader, Source};
 use crate::running::chore::Chore;
+use crate::running::state::State;
 use crate::tables::index::{Chunk, Span};
 use raftlog_model::{Entry, IndexRange, LogIndex, SharedBytes, Term};
 
@@ -68,37 +69,22 @@ impl Core {
         if let Some(entries) = self.runs.entries(group, range) {
             return Some(entries);
         }
-        let mut entries = Vec::new();
-        for CachedSpan { span, wanted, records } in self.spans_in_memory(group, range)? {
-            let mut at = usize::try_from(span.at).ok()?;
-            let mut skip = wanted.first().0 - span.range.first().0;
-            for index in (wanted.first().0..=wanted.last().0).map(LogIndex) {
-                let view =
-                    EntryView::decode_after(&records, at, skip, index, span.shape.term).ok()?;
-                at = view.span.end;
-                skip = 0;
-                entries.push(view.to_entry(&records)?);
-            }
-        }
-        Some(entries)
+        let spans = {
+            let state = &mut *self.state();
+            state.cache.publish(&mut state.tables, group, range);
+            spans_in_memory(state, group, range)?
+        };
+        decode(spans)
     }
 
-    /// The spans that hold the group's entries in `range`; `None` if one of them is not in the cache.
-    /// They are collected under one lock, so no write falls between two.
-    fn spans_in_memory(&self, group: GroupNo, range: IndexRange) -> Option<Vec<CachedSpan>> {
-        let mut spans = Vec::new();
-        let state = &mut *self.state();
-        state.cache.publish(&mut state.tables, group, range);
-        let Some(group) = state.tables.group(group) else { return Some(spans) };
-        let mut left = group.bounds.and_then(|bounds| bounds.intersection(range));
-        while let Some(range) = left {
-            let span = group.entries.span(range.first())?;
-            let (span, block) = state.cache.find_entry(span, range.first())?;
-            let records = block.records(span.frame)?;
-            spans.push(CachedSpan { span, wanted: span.range.intersection(range)?, records });
-            left = span.range.last().next().and_then(|next| IndexRange::new(next, range.last()));
-        }
-        Some(spans)
+    /// Like [`Core::entries_in_memory`], but neither uses nor publishes runs.
+    pub(crate) fn entries_under_lock(
+        &self,
+        group: GroupNo,
+        range: IndexRange,
+    ) -> Option<Vec<Entry>> {
+        let spans = spans_in_memory(&mut self.state(), group, range)?;
+        decode(spans)
     }
 
     /// A reader for the entries of `range` that a group has; `None` if it has none of them.
@@ -121,6 +107,41 @@ impl Core {
         }
         error
     }
+}
+
+/// The spans that hold the group's entries in `range`; `None` if one of them is not in the cache.
+/// They are collected under one lock, so no write falls between two.
+fn spans_in_memory(
+    state: &mut State,
+    group: GroupNo,
+    range: IndexRange,
+) -> Option<Vec<CachedSpan>> {
+    let mut spans = Vec::new();
+    let Some(group) = state.tables.group(group) else { return Some(spans) };
+    let mut left = group.bounds.and_then(|bounds| bounds.intersection(range));
+    while let Some(range) = left {
+        let span = group.entries.span(range.first())?;
+        let (span, block) = state.cache.find_entry(span, range.first())?;
+        let records = block.records(span.frame)?;
+        spans.push(CachedSpan { span, wanted: span.range.intersection(range)?, records });
+        left = span.range.last().next().and_then(|next| IndexRange::new(next, range.last()));
+    }
+    Some(spans)
+}
+
+fn decode(spans: Vec<CachedSpan>) -> Option<Vec<Entry>> {
+    let mut entries = Vec::with_capacity(spans.len());
+    for CachedSpan { span, wanted, records } in spans {
+        let mut at = usize::try_from(span.at).ok()?;
+        let mut skip = wanted.first().0 - span.range.first().0;
+        for index in (wanted.first().0..=wanted.last().0).map(LogIndex) {
+            let view = EntryView::decode_after(&records, at, skip, index, span.shape.term).ok()?;
+            at = view.span.end;
+            skip = 0;
+            entries.push(view.to_entry(&records)?);
+        }
+    }
+    Some(entries)
 }
 
 impl Lookup for Core {

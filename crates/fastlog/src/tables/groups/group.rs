@@ -58,17 +58,20 @@ impl Group {
     /// Everything but the entries. The stable keys are returned separately, so that the caller can
     /// copy them outside the lock.
     pub(crate) fn state(&self) -> (LogState, Arc<StableMap>) {
-        let state = LogState {
-            committed_term: None,
+        let state =
+            LogState { schema: self.schema.clone(), note: self.note.clone(), ..self.raft_state() };
+        (state, Arc::clone(&self.stable))
+    }
+
+    /// The part of [`Group::state`] that Raft defines.
+    pub(crate) fn raft_state(&self) -> LogState {
+        LogState {
             hard: self.hard.clone(),
-            stable: StableMap::new(),
             compacted: self.compacted,
             snapshot: self.snapshot.clone(),
             bounds: self.bounds,
-            schema: self.schema.clone(),
-            note: self.note.clone(),
-        };
-        (state, Arc::clone(&self.stable))
+            ..LogState::default()
+        }
     }
 
     /// A copy with an empty index.
