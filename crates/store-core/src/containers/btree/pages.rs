@@ -136,15 +136,29 @@ impl<Geometry> Pages<Geometry> {
         offset: u64,
         len: u64,
     ) -> Result<(), StoreError> {
-        let failed = |source| StoreError::Io(IoError::new("read", &*self.path, source).at(offset));
+        self.read_rest(bytes, offset, 0, len)
+    }
+
+    /// Like [`Pages::read_into`], but `bytes` has the first `known_bytes` already.
+    fn read_rest(
+        &self,
+        bytes: &mut Vec<u8>,
+        offset: u64,
+        known_bytes: usize,
+        len: u64,
+    ) -> Result<(), StoreError> {
         // A damaged page may contain a huge length. Capping it at the file size keeps the buffer
         // from exhausting memory.
         let len = len.min(self.size_bytes.saturating_sub(offset));
         set_len(bytes, usize::try_from(len).unwrap_or_default());
-        read_exact_at(self.file.as_ref(), offset, bytes).map_err(failed)?;
-        for (at, bits) in self.wrong_bits.range(offset..offset.saturating_add(len)) {
-            let byte = usize::try_from(at - offset).ok().and_then(|at| bytes.get_mut(at));
-            byte.into_iter().for_each(|byte| *byte ^= bits);
+        let rest = bytes.get_mut(known_bytes..).unwrap_or_default();
+        let start = offset.saturating_add(known_bytes as u64);
+        read_exact_at(self.file.as_ref(), start, rest)
+            .map_err(|source| IoError::new("read", &*self.path, source).at(start))?;
+        for (at, bits) in self.wrong_bits.range(start..start.saturating_add(rest.len() as u64)) {
+            if let Some(byte) = usize::try_from(at - start).ok().and_then(|at| rest.get_mut(at)) {
+                *byte ^= bits;
+            }
         }
         Ok(())
     }
@@ -195,7 +209,11 @@ impl<Geometry> Pages<Geometry> {
             (buffer.bytes, buffer.offset_bytes) = (Arc::new(bytes), offset);
             return Ok(buffer.slice(offset, len).unwrap_or_default());
         }
-        let mut bytes = self.read(offset, len.min(FIRST_READ_BYTES))?;
+        if len <= FIRST_READ_BYTES {
+            return Ok(SharedBytes::from(self.read(offset, len)?));
+        }
+        let mut bytes = buffer.take_unused();
+        self.read_into(&mut bytes, offset, FIRST_READ_BYTES)?;
         while (bytes.len() as u64) < len {
             let have = bytes.len() as u64;
             let wanted = match used(&bytes) {
@@ -203,8 +221,12 @@ impl<Geometry> Pages<Geometry> {
                 Some(used) => (used as u64).min(len),
                 None => have.saturating_mul(2).min(len),
             };
-            bytes.extend_from_slice(&self.read(offset + have, wanted - have)?);
+            let known_bytes = bytes.len();
+            self.read_rest(&mut bytes, offset, known_bytes, wanted)?;
         }
-        Ok(SharedBytes::from(bytes))
+        // The buffer keeps this memory for the next large page.
+        buffer.bytes = Arc::new(bytes);
+        buffer.offset_bytes = offset;
+        Ok(SharedBytes::from(Arc::clone(&buffer.bytes)))
     }
 }
