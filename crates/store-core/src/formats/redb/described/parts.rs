@@ -128,9 +128,15 @@ impl<'b> Part<'b> {
         // A program may put a version or a length before its text.
         let other_bytes = bytes.iter().filter(|byte| !(b' '..=b'~').contains(*byte)).count();
         let is_text = other_bytes * 4 <= bytes.len() && (other_bytes == 0 || bytes.len() > 8);
-        let digits = number.to_string();
-        if is_text && bytes.split(|byte| !byte.is_ascii_digit()).any(|it| it == digits.as_bytes()) {
-            return true;
+        if is_text && bytes.iter().any(u8::is_ascii_digit) {
+            let digits = number.to_string();
+            if bytes.split(|byte| !byte.is_ascii_digit()).any(|run| run == digits.as_bytes()) {
+                return true;
+            }
+        }
+        // Each binary form has the lowest seven bits in one byte. This saves encoding the number six times.
+        if !bytes.iter().any(|byte| u64::from(byte & 0x7f) == number & 0x7f) {
+            return false;
         }
         let is_in = |form: Number, is_plausible: bool| {
             form.write(number.into()).is_some_and(|wanted| {
