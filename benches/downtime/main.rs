@@ -49,9 +49,9 @@ const ROWS: [(&str, &str, Option<f64>); 14] = [
     (COPY_TO, IN_PLACE, Some(0.5)),
     (COPY_TO, COPY_OF_NODE, None),
     (COPY_OF_NODE, IN_PLACE, None),
-    (MIGRATE, COPY_OF_FASTLOG, None),
+    (MIGRATE, COPY_OF_FASTLOG, Some(2.5)),
     (IN_PLACE, COPY_OF_FASTLOG, None),
-    (TO_FASTLOG, COPY_OF_FASTLOG, None),
+    (TO_FASTLOG, COPY_OF_FASTLOG, Some(4.0)),
     (TO_REDB, COPY_OF_FASTLOG, None),
 ];
 const OF_OTHER_RELEASE: &str = ", other release";
@@ -119,7 +119,7 @@ impl Bench {
                 COPY_OF_NODE,
                 "cp -R node backups; sync -f backups; cmp node/raft.redb backups/node/raft.redb",
             ),
-            // The next two are the commands of `to-fastlog.sh`, in its order.
+            // `to-fastlog.sh` runs these two in this order, but has copied the log before the stop.
             (
                 COPY_TO,
                 "raftlog backup node backups/node.tar.gz --quiet --copy-to backups/node.copy",

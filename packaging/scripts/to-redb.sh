@@ -34,6 +34,7 @@
 # Files in BACKUPS:
 #
 #   node-before-the-way-back.copy     the temporary copy
+#   *.copy.precopy                    its large files, copied before STOP and updated after it
 #   node-before-the-way-back.tar.gz   the archive
 #   *.before-*                        a directory with the FastLog and STATE
 #   interrupted.*                     the copy that an interrupted run has left
@@ -62,6 +63,7 @@ main() {
         rehearse
         set_earlier_copy_aside
         choose_archive
+        precopy
         stop_node
         copy_node
         convert_node
@@ -502,10 +504,29 @@ set_earlier_copy_aside() {
     fi
 }
 
+# After the stop, only what has changed is left to copy. This only saves time, so it may fail.
+precopy() {
+    if [ -n "$live" ] && [ -n "$copy" ]; then
+        capture backup "$archive" --precopy-for "$copy"
+        [ "$code" != "$EXIT_INT" ] || refuse "$code" "The script was interrupted."
+    fi
+}
+
+remove_precopy() {
+    if [ -n "$copy" ]; then
+        rm -rf "$copy.precopy" || true
+    fi
+}
+
 # While the node is stopped.
 
 stop_node() {
-    $STOP 7<&- 8<&- 9<&- || refuse "$?" "STOP has failed, so check whether the application still runs."
+    code=0
+    $STOP 7<&- 8<&- 9<&- || code=$?
+    if [ "$code" != 0 ]; then
+        remove_precopy
+        refuse "$code" "STOP has failed, so check whether the application still runs."
+    fi
     may_have_changed=
     # However the script ends before START, the operator learns that the node is down.
     trap report_stopped_node EXIT
@@ -522,6 +543,7 @@ has_unfinished_change() {
 report_stopped_node() {
     status=$?
     set +e
+    remove_precopy
     if [ -n "$may_have_changed" ] && has_unfinished_change; then
         say "STOP has run, and the conversion is unfinished, so the application cannot start.
 Finish it with the first command, or undo it with the second, and then repeat this script:

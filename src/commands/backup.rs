@@ -85,6 +85,10 @@ pub struct Backup {
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     #[arg(conflicts_with_all = ["live", "exclude", "from_copy"])]
     copy_to: Option<PathBuf>,
+    /// For the scripts: while the server runs, only copy the large files for a later --copy-to DIR
+    #[arg(long, value_name = "DIR", hide = true)]
+    #[arg(conflicts_with_all = ["copy_to", "from_copy", "dry_run"])]
+    precopy_for: Option<PathBuf>,
     /// Pack the copy that --copy-to has made of PATH; the server may be running again
     #[arg(long, value_name = "DIR", hide_short_help = true, conflicts_with_all = ["live", "exclude"])]
     from_copy: Option<PathBuf>,
@@ -190,6 +194,10 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         let archive = dated.as_ref().map_or_else(|| dest.clone(), DatedName::path);
         let arguments = &Resolved { path: path.clone(), dest: archive, flags };
         refuse_false_promise(&session.context(dest), &arguments.path, &arguments.dest)?;
+        if let Some(copy) = &flags.precopy_for {
+            return backup::precopy(&session.fs, path, copy, &mut session.watch())
+                .map_err(|error| failure_of_stop(session, error.into(), arguments));
+        }
         if let Some(copy) = &flags.copy_to {
             backup::refuse_existing_copy(&session.fs, copy)
                 .map_err(|error| failure_of_stop(session, error.into(), arguments))?;

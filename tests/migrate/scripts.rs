@@ -152,6 +152,90 @@ fn the_copy_of_a_large_log_makes_no_pass_over_its_entries() {
     assert!(times < 2.5, "the log was read {times} times");
 }
 
+/// Gives the node a state of 4 MiB, which is large enough for a precopy.
+const LARGE_STATE: &str = "head -c 4194304 /dev/urandom > n/snapshots/large";
+const PRECOPY: &str = "raftlog backup n n.tar --precopy-for copy";
+const COPY: &str = "raftlog backup n n.tar --copy-to copy";
+
+#[test]
+fn a_copy_equals_the_stopped_node_whatever_has_changed_since_its_precopy() {
+    let overwrite = "dd of=n/snapshots/large bs=300k seek=3 count=2 conv=notrunc";
+    let changes = [
+        format!("{overwrite} if=/dev/urandom"),
+        format!("{overwrite} if=/dev/zero"),
+        "echo more >> n/snapshots/large".to_owned(),
+        "truncate -s 1000 n/snapshots/large; truncate -s 5M n/snapshots/large".to_owned(),
+        ": > n/snapshots/large".to_owned(),
+        "mv n/snapshots/large n/snapshots/renamed".to_owned(),
+        "chmod 604 n/snapshots/large".to_owned(),
+        // An interrupted precopy.
+        "truncate -s 70000 copy.precopy/*".to_owned(),
+    ];
+    for change in changes {
+        let case = node();
+        case.run(0, &format!("{LARGE_STATE}; {RUNNING} {PRECOPY}"));
+        assert_eq!(names_in(&case.path("copy.precopy")).len(), 1);
+        assert_eq!(case.stdout(0, "stat -c %a copy.precopy"), "700\n");
+        case.run(0, &format!("{change}; flock n/raft.redb true; {COPY}; diff -r n copy/data"));
+        let attributes = "find . -printf '%p %m %U\\n' | sort";
+        let attributes_in = |dir| case.stdout(0, &format!("cd {dir}; {attributes}"));
+        assert_eq!(attributes_in("copy/data"), attributes_in("n"), "{change}");
+        assert!(!case.path("copy.precopy").exists(), "{change}");
+    }
+}
+
+#[test]
+fn only_the_changed_block_of_a_precopy_is_written_and_it_is_synced() {
+    let case = node();
+    let change = "printf changed | dd of=n/snapshots/large bs=1M seek=2 conv=notrunc";
+    case.run(0, &format!("{LARGE_STATE}; {PRECOPY}; {change}"));
+    let arguments = ["backup", "n", "n.tar", "--copy-to", "copy"];
+    let Some(calls) = strace::calls(&case.dir, &arguments) else { return };
+    let on_copy = Vec::from_iter(calls.iter().filter(|call| call.contains("snapshots/large>")));
+    assert_eq!(on_copy.iter().filter(|call| call.contains("pwrite")).count(), 1, "{on_copy:#?}");
+    let mut from_write = on_copy.iter().skip_while(|call| !call.contains("pwrite"));
+    assert!(from_write.any(|call| call.contains("sync(")), "{on_copy:#?}");
+}
+
+#[test]
+fn a_precopy_that_others_can_reach_is_not_updated() {
+    let exposures = [
+        "ln copy.precopy/* seen",
+        "name=$(ls copy.precopy/*); mv $name seen; ln -s ../seen $name",
+        "chmod 755 copy.precopy; exec 3< \"$(ls copy.precopy/*)\"; ln -s /dev/fd/3 seen",
+    ];
+    for exposure in exposures {
+        let case = node();
+        case.run(0, &format!("{LARGE_STATE}; cp n/snapshots/large before; {PRECOPY}"));
+        let check = "diff -r n copy/data; cmp seen before";
+        case.run(0, &format!("{exposure}; {LARGE_STATE}; {COPY}; {check}"));
+    }
+}
+
+#[test]
+fn other_files_in_the_place_of_the_precopies_stay() {
+    let case = node();
+    case.run(0, &format!("{LARGE_STATE}; mkdir copy.precopy; echo mine > copy.precopy/notes"));
+    case.run(14, PRECOPY);
+    case.run(0, &format!("{COPY}; diff -r n copy/data"));
+    assert_eq!(names_in(&case.path("copy.precopy")), ["notes"]);
+}
+
+#[test]
+fn the_scripts_copy_large_files_before_the_stop_and_leave_no_precopy() {
+    let case = node();
+    case.run(0, &format!("{LARGE_STATE}; cp -a n/snapshots/large original/snapshots"));
+    install_client(&case.dir, "failing-stop", "ls backups/*.precopy/* > precopied; exit 5");
+    case.run(5, &script(&format!("{RUNNING} STOP=failing-stop"), FORTH));
+    assert_eq!(case.stdout(0, "wc -l < precopied"), "1\n");
+    assert!(names_in(&case.path("backups")).is_empty());
+
+    case.run(0, &script(&format!("flock n/raft.redb true; {RUNNING}"), FORTH));
+    assert_eq!(while_stopped(&case), ["STOP", "backup", "migrate"]);
+    assert_converted(&case);
+    assert_eq!(names_in(&case.path("backups")), ["n.before-1", "node.tar.gz"]);
+}
+
 #[test]
 fn a_quiet_copy_names_no_archive_that_does_not_exist() {
     let case = node();

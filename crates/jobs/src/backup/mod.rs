@@ -80,6 +80,7 @@ mod own_paths;
 mod pack;
 mod part;
 mod plain_copy;
+mod precopies;
 mod prepare;
 pub(crate) mod procedures;
 mod progress;
@@ -143,7 +144,7 @@ pub use pack::Request;
 #[doc(hidden)]
 pub use part::Part;
 #[doc(hidden)]
-pub use plain_copy::refuse_existing_copy;
+pub use plain_copy::{precopy, refuse_existing_copy};
 pub use provenance::{MemberSearch, Provenance};
 pub use restore::restore;
 pub use scope::Scope;

@@ -8,12 +8,13 @@ use crate::backup::copy_record::CopyRecord;
 use crate::backup::error::changed;
 use crate::backup::file_list::ListedFile;
 use crate::backup::pack::plan_of;
+use crate::backup::precopies::{self, Precopies};
 use crate::backup::prepare::{Prepared, prepare};
 use crate::backup::selection::Copying;
 use crate::backup::source::LockedSource;
 use crate::backup::verdict::{verdict_at, verdict_without_entries};
 use crate::backup::{Error, MemberSearch, Planned, Request, Stop, io_error};
-use crate::change::{self, duplicate};
+use crate::change::{self, duplicate, update_duplicate};
 use crate::event::Observer;
 use crate::store::target::{PartialTarget, Target};
 use crate::store::{Level, OpenStore, StoreError};
@@ -22,6 +23,8 @@ use crate::vfs::{Clock, FileKind, Fs, parent_of};
 
 /// Each file is synced on its own, so an archive of more files is faster than their copies.
 const FILES_MAX: usize = 1_000;
+/// The files and their directories.
+const NAMES_MAX: usize = 10 * FILES_MAX;
 /// The same disk may have to hold the copy, its archive, a converted log and the old log.
 const SOURCES_OF_ROOM: u64 = 4;
 /// For the new log's first segments, and for what the server writes until the copy is removed.
@@ -50,19 +53,11 @@ impl Request {
         refuse_existing_copy(fs, copy)?;
         let copying = Copying::sparing_quiet_files(clock);
         let mut prepared = prepare(self, fs, clock, path, Some(dest), copying, observer)?;
-        let needed_bytes = prepared
-            .source
-            .list
-            .bytes()
-            .saturating_mul(SOURCES_OF_ROOM)
-            .saturating_add(SPARE_BYTES);
-        let has_room = fs
-            .free_bytes(parent_of(copy))
-            .is_ok_and(|free| free.is_none_or(|free| free >= needed_bytes));
-        if has_room
+        let precopies = Precopies::of(fs.as_ref(), copy);
+        if has_room(fs.as_ref(), copy, prepared.source.list.bytes(), precopies.bytes())
             && is_plain_directory(fs.as_ref(), &prepared.source)
             && self.is_sound(&mut prepared, observer)?
-            && write(fs, &prepared, copy, observer)?
+            && write(fs, &prepared, copy, &precopies, observer)?
         {
             return Ok(Some(plan_of(self, prepared, path, Some(dest), member_search)?));
         }
@@ -90,6 +85,53 @@ impl Request {
         let verdict = prepared.source.verdict(&prepared.fs, examiner, observer)?;
         Ok(verdict.errors == 0 && verdict.not_judged.is_none())
     }
+}
+
+/// Whether the disk of `copy` has room for a node of `node_bytes`, of which it has `precopied_bytes` already.
+fn has_room(fs: &dyn Fs, copy: &Path, node_bytes: u64, precopied_bytes: u64) -> bool {
+    let needed_bytes = node_bytes.saturating_mul(SOURCES_OF_ROOM).saturating_add(SPARE_BYTES);
+    match fs.free_bytes(parent_of(copy)) {
+        Ok(Some(free_bytes)) => free_bytes.saturating_add(precopied_bytes) >= needed_bytes,
+        Ok(None) => true,
+        Err(_) => false,
+    }
+}
+
+/// Copies the large files of the node in the directory `path`, whose server may be running, so that
+/// [`Request::copy`] into `copy` takes less time. Does nothing if that function would make no copy.
+///
+/// # Errors
+/// If the node cannot be listed, or the directory of the precopies cannot be created.
+pub fn precopy(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    copy: &Path,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    // Those of an interrupted run would be in the way.
+    drop(Precopies::of(fs.as_ref(), copy));
+    let replace_partial = true;
+    Target::check(Arc::clone(fs), copy, replace_partial)?.refuse_overlap(path)?;
+    let found = fs.walk_node(path, NAMES_MAX).map_err(io_error("list", path))?;
+    let mut large_files = Vec::new();
+    let mut file_count = 0;
+    let mut node_bytes: u64 = 0;
+    for (file, metadata) in &found {
+        match metadata.kind {
+            FileKind::File => file_count += 1,
+            FileKind::Dir => continue,
+            FileKind::Link | FileKind::Other => return Ok(()),
+        }
+        node_bytes = node_bytes.saturating_add(metadata.size_bytes);
+        if metadata.size_bytes >= precopies::FILE_BYTES_MIN {
+            large_files.push(file.as_path());
+        }
+    }
+    let is_useful = !large_files.is_empty() && file_count <= FILES_MAX;
+    if !is_useful || !has_room(fs.as_ref(), copy, node_bytes, 0) {
+        return Ok(());
+    }
+    Precopies::of(fs.as_ref(), copy).write(path, &large_files, observer)
 }
 
 /// Refuses a `copy` that exists and is not empty, even if no copy will be made. The caller would later pack
@@ -136,6 +178,7 @@ fn write(
     shared: &Arc<dyn Fs>,
     prepared: &Prepared,
     copy: &Path,
+    precopies: &Precopies<'_>,
     observer: &mut dyn Observer,
 ) -> Result<bool, Error> {
     let fs = shared.as_ref();
@@ -159,13 +202,17 @@ fn write(
         fs.create_dir(&copy_of(dir)).map_err(io_error("create", &copy_of(dir)))?;
     }
     for file in &list.files {
-        duplicate(fs, (&file.path, &copy_of(&file.path)), observer).map_err(
-            |error| match error {
-                change::Error::Store(StoreError::Stopped) => Error::Cancelled,
-                change::Error::Store(error) => Error::Store(error),
-                _ => changed(&file.path, "its copy differs"),
-            },
-        )?;
+        let place = copy_of(&file.path);
+        let copied = if precopies.take(root, &file.path, &place, &top) {
+            update_duplicate(fs, &file.path, &place, observer)
+        } else {
+            duplicate(fs, (&file.path, &place), observer)
+        };
+        copied.map_err(|error| match error {
+            change::Error::Store(StoreError::Stopped) => Error::Cancelled,
+            change::Error::Store(error) => Error::Store(error),
+            _ => changed(&file.path, "its copy differs"),
+        })?;
     }
     for ListedFile { path, metadata, .. } in list.files.iter().chain(list.directories.iter().rev())
     {

@@ -5,12 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::change::Error;
-use crate::change::inventory::{Progress, digest_of_file, for_each_block};
+use crate::change::inventory::{BLOCK_BYTES, Progress, digest_of_file, for_each_block};
 use crate::event::Observer;
 use crate::model::IoError;
+use crate::model::bytes::set_len;
 use crate::store::node_files::is_reserved;
 use crate::store::target::privacy::{ALL_BITS, copy_access};
-use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of};
+use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of, read_exact_at};
 
 /// The executor refuses a directory with more names below it than this.
 pub(super) const NAMES_MAX: usize = 100_000;
@@ -123,6 +124,64 @@ pub(crate) fn duplicate(
     copy.sync().map_err(failed("sync", to))?;
     if original != digest_of_file(fs, to, &mut progress)? {
         return Err(Error::Mismatch(from.to_owned()));
+    }
+    progress.finish()
+}
+
+/// Copies a file that may be changing, and syncs the copy, which is only good for [`update_duplicate`].
+pub(crate) fn copy_unchecked(
+    fs: &dyn Fs,
+    from: &Path,
+    to: &Path,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let found = fs.metadata(from).map_err(failed("access", from))?;
+    let mut progress = Progress::copying(found.size_bytes, observer)?;
+    copy_contents(fs, (from, to), &mut progress)?.sync().map_err(failed("sync", to))?;
+    progress.finish()
+}
+
+/// Has the result of [`duplicate`], but `to` exists, and only the blocks that differ are written.
+pub(crate) fn update_duplicate(
+    fs: &dyn Fs,
+    from: &Path,
+    to: &Path,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let original = fs.open(from, OpenMode::Read).map_err(failed("open", from))?;
+    let copy = fs.open(to, OpenMode::ReadWrite).map_err(failed("open", to))?;
+    let size = original.size().map_err(failed("read", from))?;
+    copy.set_size(size).map_err(failed("write", to))?;
+
+    let mut original_block = Vec::new();
+    let mut copied_block = Vec::new();
+    let mut is_equal_at = |offset: u64, block: &mut Vec<u8>| -> Result<bool, Error> {
+        let len = (size - offset).min(BLOCK_BYTES) as usize;
+        set_len(block, len);
+        set_len(&mut copied_block, len);
+        read_exact_at(original.as_ref(), offset, block).map_err(failed("read", from))?;
+        read_exact_at(copy.as_ref(), offset, &mut copied_block).map_err(failed("read", to))?;
+        Ok(*block == copied_block)
+    };
+
+    let mut progress = Progress::comparing(size, observer)?;
+    let mut written_offsets = Vec::new();
+    for offset in (0..size).step_by(BLOCK_BYTES as usize) {
+        if !is_equal_at(offset, &mut original_block)? {
+            copy.write_at(offset, &original_block).map_err(failed("write", to))?;
+            copy.write_out(offset, original_block.len() as u64);
+            written_offsets.push(offset);
+        }
+        progress.advance(original_block.len() as u64)?;
+    }
+    let _needs_root = copy_access(fs, from, to, ALL_BITS);
+    copy.sync().map_err(failed("sync", to))?;
+    for offset in written_offsets {
+        if !is_equal_at(offset, &mut original_block)? {
+            return Err(Error::Mismatch(from.to_owned()));
+        }
+        // This lets the observer stop the work.
+        progress.advance(0)?;
     }
     progress.finish()
 }

@@ -15,7 +15,7 @@ use crate::vfs::{Fs, OpenMode, read_exact_at};
 
 /// Small enough to stay in the processor's cache between a read and its use. Digests in journals and
 /// fingerprints depend on this number.
-const BLOCK_BYTES: u64 = 256 << 10;
+pub(super) const BLOCK_BYTES: u64 = 256 << 10;
 
 /// Reports the bytes that were read, and lets the observer stop the work.
 pub(super) struct Progress<'o> {

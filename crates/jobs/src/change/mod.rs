@@ -47,7 +47,7 @@ pub use access::Grant;
 pub(crate) use access::{ServerAccess, group_sharing};
 pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
-pub(crate) use files::duplicate;
+pub(crate) use files::{copy_unchecked, duplicate, update_duplicate};
 pub use imported::ImportedStore;
 pub(crate) use recorded_modes::RecordedAttributes;
 pub(crate) use recorded_modes::RecordedModes;
