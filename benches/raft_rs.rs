@@ -21,6 +21,9 @@ const ROUNDS: usize = 21;
 const TURN: Duration = Duration::from_millis(100);
 const VALUE_BYTES: usize = 128;
 const COMPACTION_INTERVAL: u64 = 1_000;
+/// Together, five of the stores' files of 64 MiB.
+const AGEING_PASSES: u64 = 20_480;
+const AGEING_PASS_BYTES: u64 = 16 << 10;
 
 trait Store {
     /// Stores `entry` and `hard` in every group, and returns when they are durable.
@@ -143,14 +146,19 @@ struct Contender {
 }
 
 impl Contender {
-    fn new(store: impl Store + 'static) -> Contender {
-        Contender { store: Box::new(store), last_index: 0, rates: Vec::new() }
+    /// Fills and compacts the log until it reuses its files, as it does for most of a node's life.
+    fn aged(store: impl Store + 'static, groups: u64) -> Result<Contender> {
+        let mut contender = Contender { store: Box::new(store), last_index: 0, rates: Vec::new() };
+        for _ in 0..AGEING_PASSES {
+            contender.pass((AGEING_PASS_BYTES / groups) as usize)?;
+        }
+        Ok(contender)
     }
 
-    fn pass(&mut self) -> Result<()> {
+    fn pass(&mut self, value_bytes: usize) -> Result<()> {
         let commit = self.last_index;
         self.last_index += 1;
-        let data = vec![b'x'; VALUE_BYTES].into();
+        let data = vec![b'x'; value_bytes].into();
         let entry = Entry { index: self.last_index, term: 1, data, ..Entry::default() };
         self.store
             .persist(&entry, &HardState { term: 1, vote: 1, commit, ..HardState::default() })?;
@@ -168,7 +176,7 @@ impl Contender {
         let index_before = self.last_index;
         let start = Instant::now();
         while start.elapsed() < TURN {
-            self.pass()?;
+            self.pass(VALUE_BYTES)?;
         }
         self.rates.push((self.last_index - index_before) as f64 / start.elapsed().as_secs_f64());
         Ok(())
@@ -185,8 +193,10 @@ fn main() -> Result<()> {
     println!("|--:|--:|--:|--:|");
     for groups in [1, 64] {
         let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-        let mut own = Contender::new(OnFastLog::create(&dir.path().join("fastlog"), groups)?);
-        let mut peer = Contender::new(OnRaftEngine::create(&dir.path().join("peer"), groups)?);
+        let mut own =
+            Contender::aged(OnFastLog::create(&dir.path().join("fastlog"), groups)?, groups)?;
+        let mut peer =
+            Contender::aged(OnRaftEngine::create(&dir.path().join("peer"), groups)?, groups)?;
         // The speed of a disk drifts, so the stores take short turns.
         for _ in 0..ROUNDS {
             own.take_turn()?;

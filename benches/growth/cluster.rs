@@ -22,10 +22,17 @@ impl Cluster {
         let mut cluster = Cluster { dir, shape, usages: Vec::new() };
         for library in [Library::Openraft, Library::RaftRs] {
             cluster.measure_main_job(library)?;
-            cluster.shell("rm -r ./*")?;
+            cluster.set_aside("./*")?;
         }
         cluster.measure_embedded("engine")?;
         Ok(cluster)
+    }
+
+    /// Takes the processor time of each step from `again` if it is lower there.
+    pub fn keep_faster(&mut self, again: &Cluster) {
+        for ((_, usage), (_, other)) in self.usages.iter_mut().zip(&again.usages) {
+            usage.processor_seconds = usage.processor_seconds.min(other.processor_seconds);
+        }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -80,7 +87,13 @@ impl Cluster {
         for arguments in commands {
             self.measure_command(subject, arguments)?;
         }
-        self.shell(&format!("rm -r backup.tar restored {}", nodes[1..].join(" ")))
+        self.set_aside(&format!("backup.tar restored {}", nodes[1..].join(" ")))
+    }
+
+    /// Without a journal, ext4 searches past all recently deleted inodes for each new file. That would
+    /// make later steps quadratic, so nothing is deleted until the cluster is dropped.
+    fn set_aside(&self, paths: &str) -> Result<()> {
+        self.shell(&format!("mv {paths} \"$(mktemp -d .old.XXXXXX)\""))
     }
 
     fn measure_command(&mut self, subject: &str, arguments: &[&str]) -> Result<()> {

@@ -1,7 +1,8 @@
 //! Finds work that grows faster than its input: `cargo bench --bench growth`.
 //!
 //! Every command of the main job, both adapters and the engine run at one size, and at ten times that size
-//! in one dimension. `ONLY` names one dimension, and `SCALE` multiplies both of its sizes.
+//! in one dimension. `ONLY` names one dimension, and `SCALE` multiplies both of its sizes. With `ROUNDS`,
+//! each step runs that often and its lowest time counts, which helps on a shared machine.
 
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "an ordinary program")]
 
@@ -47,11 +48,17 @@ fn run_step(name: &str) -> Result<ExitCode> {
 }
 
 /// Prints a row for each step, and returns how many of them are above [`RATIO_MAX`].
-fn measure(dimension: &Dimension, scale: u64) -> Result<usize> {
-    let small = Cluster::measure((dimension.shape)(scale))?.usages;
-    let large = Cluster::measure((dimension.shape)(scale * FACTOR))?.usages;
+fn measure(dimension: &Dimension, scale: u64, rounds: u64) -> Result<usize> {
+    let small_shape = (dimension.shape)(scale);
+    let large_shape = (dimension.shape)(scale * FACTOR);
+    let mut small = Cluster::measure(small_shape)?;
+    let mut large = Cluster::measure(large_shape)?;
+    for _ in 1..rounds {
+        small.keep_faster(&Cluster::measure(small_shape)?);
+        large.keep_faster(&Cluster::measure(large_shape)?);
+    }
     let mut missed = 0;
-    for ((step, small), (_, large)) in small.iter().zip(&large) {
+    for ((step, small), (_, large)) in small.usages.iter().zip(&large.usages) {
         let time_ratio = large.processor_seconds / small.processor_seconds;
         let read_ratio = large.read_bytes as f64 / small.read_bytes as f64;
         let memory_ratio = large.peak_memory_bytes as f64 / small.peak_memory_bytes as f64;
@@ -80,6 +87,7 @@ fn main() -> Result<ExitCode> {
     }
     let only = env::var("ONLY").ok();
     let scale = env::var("SCALE").map_or(Ok(1), |text| text.parse())?;
+    let rounds = env::var("ROUNDS").map_or(Ok(1), |text| text.parse())?;
     println!(
         "Each cost is that of the larger size, and each ratio divides it by that of the smaller.\n"
     );
@@ -90,7 +98,7 @@ fn main() -> Result<ExitCode> {
     let mut missed = 0;
     for dimension in &DIMENSIONS {
         if only.as_ref().is_none_or(|name| name == dimension.name) {
-            missed += measure(dimension, scale)?;
+            missed += measure(dimension, scale, rounds)?;
         }
     }
     println!("\nSteps with a ratio of time or reads above {RATIO_MAX}: {missed}");
