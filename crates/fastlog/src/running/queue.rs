@@ -285,15 +285,22 @@ impl Queue {
     pub(super) fn flush_due(&self) -> Option<Duration> {
         let due = self.flush_due_without_hold()?;
         match self.hold.end() {
-            // Beyond this size the disk should work while the caller fills the other half of the queue.
-            Some(end) if self.queued.bytes < self.rules.bytes_max / 2 => Some(due.max(end)),
+            Some(end) if !self.is_half_full() => Some(due.max(end)),
             _ => Some(due),
         }
+    }
+
+    /// From this size on, the disk should work while callers fill the other half of the queue.
+    fn is_half_full(&self) -> bool {
+        self.queued.memory_bytes() >= self.rules.bytes_max / 2
     }
 
     fn flush_due_without_hold(&self) -> Option<Duration> {
         if self.batches.is_empty() {
             return None;
+        }
+        if self.is_half_full() {
+            return Some(Duration::ZERO);
         }
         let Rules { flush_at_entries, flush_at_bytes, flush_delay, .. } = self.rules;
         if self.has_only_riders() && self.queued.bytes < flush_at_bytes.min(COLLECT_BYTES) {

@@ -1,7 +1,7 @@
 //! Many small batches in one flush: appends share a buffer, and commit indexes count against the
 //! queue's memory.
 
-use super::modes::{after_power_cut, mode};
+use super::modes::{after_power_cut, mode, vote_batch};
 use super::*;
 use crate::Memory;
 
@@ -78,6 +78,35 @@ fn a_failed_write_fails_each_of_its_small_appends() {
     assert_eq!(log.last_index(group), None);
     submit(1).wait().expect("the log goes on");
     assert_eq!(after_power_cut(&fs).last_index(group), Some(LogIndex(1)));
+}
+
+/// Whether small appends of `bytes` in all, and then perhaps a vote, succeed in one flush on a disk that
+/// another program has filled.
+fn fits_on_full_disk(bytes: usize, has_vote: bool) -> bool {
+    const ENTRY_BYTES: usize = 1000;
+    let fs = SimFs::new(Profile::StrictPosix);
+    fs.leave_free(1 << 20);
+    let log = sim_log(&fs, &Options { fill: Fill::Never, ..options() }).expect("created");
+    let group = log.create_group(&GroupId::Unnamed).expect("created");
+    fs.leave_free(0);
+    let mut tickets = Vec::new();
+    for (index, start) in (1..).zip((0..bytes).step_by(ENTRY_BYTES)) {
+        let batch = append_batch(group, &[entry(index, 1, ENTRY_BYTES.min(bytes - start))]);
+        tickets.push(log.submit(batch));
+    }
+    if has_vote {
+        tickets.push(log.submit(vote_batch(group, 2, 0)));
+    }
+    tickets.into_iter().all(|ticket| ticket.is_ok_and(|ticket| ticket.wait().is_ok()))
+}
+
+#[test]
+fn a_vote_after_small_appends_keeps_its_part_of_the_reserve() {
+    let sizes = Vec::from_iter(1..200_000);
+    let fitting = sizes.partition_point(|bytes| fits_on_full_disk(*bytes, false));
+    assert!((1..sizes.len()).contains(&fitting), "{fitting}");
+    // These appends leave nothing of what appends may use.
+    assert!(fits_on_full_disk(sizes[fitting - 1], true));
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{Core, Locked};
 use crate::error::Error;
 use crate::options::Stepping;
+use crate::policy::Ack;
 use crate::running::chore::Chore;
 use crate::running::state::{Receipt, State};
 use crate::running::waiters::Role;
@@ -37,6 +38,7 @@ impl Core {
     pub(crate) fn watch(&self, watcher: Watcher) -> bool {
         let mut state = self.state();
         let is_finished = watcher.outcome(&state.progress.marks).is_some();
+        let needs_sync = watcher.mark == Ack::Durable;
         let sleepers = self.add_watcher(&mut state, watcher);
         // This check catches earlier failures. If a sync fails later, the thread that ran the sync
         // calls the watcher.
@@ -46,7 +48,8 @@ impl Core {
             self.notify(state, broken.as_ref());
             return false;
         }
-        let is_imminent = state.chore_threads.is_flusher_polling && state.queue.flush_skips_sync();
+        let is_imminent =
+            !needs_sync && state.chore_threads.is_flusher_polling && state.queue.flush_skips_sync();
         // Release the lock first, or the threads would wake up only to wait for it.
         drop(state);
         sleepers.wake();
