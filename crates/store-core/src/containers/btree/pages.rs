@@ -36,6 +36,8 @@ pub struct PageBuffer {
     bytes: Arc<Vec<u8>>,
     /// Earlier contents of `bytes`, oldest first, whose pages may still be in use.
     earlier: VecDeque<Arc<Vec<u8>>>,
+    /// The last page that was too large for one read.
+    large: Arc<Vec<u8>>,
     offset_bytes: u64,
     /// Size of all pages that were read with this buffer and its clones.
     read_bytes: Arc<AtomicU64>,
@@ -46,7 +48,7 @@ pub struct PageBuffer {
 impl Clone for PageBuffer {
     fn clone(&self) -> PageBuffer {
         let (read_bytes, bytes) = (Arc::clone(&self.read_bytes), Arc::clone(&self.bytes));
-        PageBuffer { bytes, earlier: VecDeque::new(), read_bytes, ..*self }
+        PageBuffer { bytes, earlier: VecDeque::new(), large: Arc::default(), read_bytes, ..*self }
     }
 }
 
@@ -59,8 +61,8 @@ impl Default for PageBuffer {
 impl PageBuffer {
     /// A buffer with a read budget of `reads_max` times the file size.
     pub(crate) fn with_read_budget(reads_max: u64) -> PageBuffer {
-        let (bytes, earlier, read_bytes) = Default::default();
-        PageBuffer { bytes, earlier, offset_bytes: 0, read_bytes, reads_max }
+        let (bytes, earlier, large, read_bytes) = Default::default();
+        PageBuffer { bytes, earlier, large, offset_bytes: 0, read_bytes, reads_max }
     }
 
     /// Empties the buffer, and returns memory that no page shares any more. New memory would cost a
@@ -72,6 +74,15 @@ impl PageBuffer {
         let unused = self.earlier.iter().rposition(|bytes| Arc::strong_count(bytes) == 1);
         let taken = unused.or((self.earlier.len() > EARLIER_MAX).then_some(0));
         taken.and_then(|at| self.earlier.remove(at)).and_then(Arc::into_inner).unwrap_or_default()
+    }
+
+    /// Memory for a large page of `len_bytes`: that of the previous one, if it is no longer in use. A page
+    /// never gets more than its own size, because readers limit their memory by the sizes of their pages.
+    fn take_large(&mut self, len_bytes: u64) -> Vec<u8> {
+        match Arc::into_inner(std::mem::take(&mut self.large)) {
+            Some(bytes) if bytes.capacity() as u64 <= len_bytes => bytes,
+            _ => Vec::new(),
+        }
     }
 
     fn slice(&self, offset_bytes: u64, len_bytes: u64) -> Option<SharedBytes> {
@@ -212,7 +223,7 @@ impl<Geometry> Pages<Geometry> {
         if len <= FIRST_READ_BYTES {
             return Ok(SharedBytes::from(self.read(offset, len)?));
         }
-        let mut bytes = buffer.take_unused();
+        let mut bytes = buffer.take_large(len);
         self.read_into(&mut bytes, offset, FIRST_READ_BYTES)?;
         while (bytes.len() as u64) < len {
             let have = bytes.len() as u64;
@@ -224,9 +235,7 @@ impl<Geometry> Pages<Geometry> {
             let known_bytes = bytes.len();
             self.read_rest(&mut bytes, offset, known_bytes, wanted)?;
         }
-        // The buffer keeps this memory for the next large page.
-        buffer.bytes = Arc::new(bytes);
-        buffer.offset_bytes = offset;
-        Ok(SharedBytes::from(Arc::clone(&buffer.bytes)))
+        buffer.large = Arc::new(bytes);
+        Ok(SharedBytes::from(Arc::clone(&buffer.large)))
     }
 }
