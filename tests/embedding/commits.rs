@@ -1,6 +1,8 @@
 //! The openraft adapter stores a commit index only if its log has that very entry.
 
 use std::cell::Cell;
+use std::pin::pin;
+use std::task::{Context, Waker};
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{Entry, EntryPayload, LogId, Vote};
@@ -85,6 +87,25 @@ fn an_entry_of_the_previous_leader_is_still_committed() {
         commit(store, log_id(1, 2, 3));
     });
     assert_eq!(stored, Some(2));
+}
+
+#[test]
+fn an_entry_that_a_cancelled_append_has_replaced_is_not_committed() {
+    for truncates_first in [false, true] {
+        let stored = commit_index_after(|store| {
+            if truncates_first {
+                block_on(store.truncate(log_id(1, 1, 2))).unwrap();
+            }
+            let entry = Entry { log_id: log_id(1, 2, 2), payload: EntryPayload::Blank };
+            // The first poll submits the entry.
+            block_on(async {
+                let mut appending = pin!(store.blocking_append([entry]));
+                let _dropped = appending.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+            });
+            commit(store, log_id(1, 1, 2));
+        });
+        assert_eq!(stored, None);
+    }
 }
 
 #[test]

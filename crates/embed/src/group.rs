@@ -88,8 +88,8 @@ impl Group {
         Ok(self.engine().state(self.number).ok_or(Refusal::UnknownGroup { group: self.number })?)
     }
 
-    /// [`Group::known_state`] without the stable keys, the schema and the note, for the calls that a node
-    /// makes for each entry.
+    /// Like [`Group::known_state`], for the calls that a node makes for each entry. The result may lack the
+    /// stable keys, the schema and the note.
     #[doc(hidden)]
     pub fn raft_state(&self) -> Result<LogState, Error> {
         if self.draft.is_some() {

@@ -28,8 +28,12 @@ pub(crate) struct Store<T, K> {
 /// The encoded entries of an append.
 struct NewRows {
     rows: Vec<(LogId, Vec<u8>)>,
-    /// The index of the last entry, and the encoded id of its leader.
-    last: Option<(LogIndex, Vec<u8>)>,
+    last: Option<LastEntry>,
+}
+
+struct LastEntry {
+    index: LogIndex,
+    encoded_leader: Vec<u8>,
 }
 
 impl<T, K> From<Group> for Store<T, K> {
@@ -267,8 +271,8 @@ impl<T: Types, K: Codec> Store<T, K> {
         let mark = group.follow_membership(&mut batch, usual_mark)?;
         // An empty batch is submitted too, so that callbacks run in the order of the appends.
         let ticket = self.write(batch, mark).await?;
-        if let Some((index, leader)) = last {
-            group.note_last_entry(index, leader);
+        if let Some(last) = last {
+            group.note_last_entry(last.index, last.encoded_leader);
         }
         Ok(ticket)
     }
@@ -294,10 +298,11 @@ impl<T: Types, K: Codec> Store<T, K> {
             rows.push((id, row));
             last_id = Some(log_id);
         }
-        let last = match &last_id {
-            Some(id) => Some((T::plain(id).index, self.encoded_leader(id)?)),
-            None => None,
-        };
+        let mut last = None;
+        if let Some(id) = &last_id {
+            let encoded_leader = self.encoded_leader(id)?;
+            last = Some(LastEntry { index: T::plain(id).index, encoded_leader });
+        }
         Ok(NewRows { rows, last })
     }
 
