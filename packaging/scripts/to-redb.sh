@@ -506,33 +506,57 @@ set_earlier_copy_aside() {
 
 # After the stop, only what has changed is left to copy. This only saves time, so it may fail.
 precopy() {
-    if [ -n "$live" ] && [ -n "$copy" ]; then
-        capture backup "$archive" --precopy-for "$copy"
-        [ "$code" != "$EXIT_INT" ] || refuse "$code" "The script was interrupted."
+    if [ -z "$live" ] || [ -z "$copy" ]; then
+        return 0
+    fi
+    trap remove_precopy EXIT
+    exit_on_signals
+    if ! run backup "$archive" --precopy-for "$copy"; then
+        [ "$code" -lt "$EXIT_HUP" ] || refuse "$code" "The copy before the stop was interrupted."
+        say "note: nothing is copied before the stop, so the node will be down for longer" >&2
     fi
 }
 
+# Like raftlog, this removes only the files that are named with 32 hexadecimal digits.
 remove_precopy() {
-    if [ -n "$copy" ]; then
-        rm -rf "$copy.precopy" || true
+    if [ -n "$copy" ] && [ -d "$copy.precopy" ] && [ ! -L "$copy.precopy" ]; then
+        for precopied in "$copy.precopy"/????????????????????????????????; do
+            case ${precopied##*/} in
+                *[!0-9a-f]*) ;;
+                *) rm -f "$precopied" || true ;;
+            esac
+        done
+        rmdir "$copy.precopy" 2> /dev/null || true
     fi
+}
+
+# Unlike a signal, an exit runs the trap for EXIT.
+exit_on_signals() {
+    trap 'exit "$EXIT_HUP"' HUP
+    trap 'exit "$EXIT_INT"' INT
+    trap 'exit "$EXIT_TERM"' TERM
 }
 
 # While the node is stopped.
 
 stop_node() {
+    # However the script ends before START, the operator learns that the node may be down.
+    trap report_interrupted_stop EXIT
+    exit_on_signals
     code=0
     $STOP 7<&- 8<&- 9<&- || code=$?
     if [ "$code" != 0 ]; then
-        remove_precopy
+        trap remove_precopy EXIT
         refuse "$code" "STOP has failed, so check whether the application still runs."
     fi
     may_have_changed=
-    # However the script ends before START, the operator learns that the node is down.
     trap report_stopped_node EXIT
-    trap 'exit "$EXIT_HUP"' HUP
-    trap 'exit "$EXIT_INT"' INT
-    trap 'exit "$EXIT_TERM"' TERM
+}
+
+report_interrupted_stop() {
+    remove_precopy
+    say "The script was interrupted during STOP, so check whether the application still runs.
+Its log is unchanged: start the application, or repeat this script." >&2
 }
 
 has_unfinished_change() {

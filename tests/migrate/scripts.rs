@@ -198,6 +198,20 @@ fn only_the_changed_block_of_a_precopy_is_written_and_it_is_synced() {
 }
 
 #[test]
+fn the_update_of_a_precopy_reads_no_holes_and_empties_new_ones() {
+    let case = node();
+    let punch = "fallocate --punch-hole -o 1M -l 1M n/snapshots/large";
+    case.run(0, &format!("{LARGE_STATE}; truncate -s 64M n/snapshots/large; {PRECOPY}"));
+    case.run(0, &format!("{punch}; echo end >> n/snapshots/large"));
+    let paths = ["n", "n.tar", "copy", "n/snapshots/large"].map(|name| case.path(name));
+    let [node, archive, copy, large] = &paths;
+    let arguments = ["backup", text(node), text(archive), "--copy-to", text(copy)];
+    let Some(read_bytes) = strace::bytes_read_from(large, &arguments) else { return };
+    assert!(read_bytes < 16 << 20, "{read_bytes}");
+    case.run(0, "diff -r n copy/data");
+}
+
+#[test]
 fn a_precopy_that_others_can_reach_is_not_updated() {
     let exposures = [
         "ln copy.precopy/* seen",
@@ -230,10 +244,24 @@ fn the_scripts_copy_large_files_before_the_stop_and_leave_no_precopy() {
     assert_eq!(case.stdout(0, "wc -l < precopied"), "1\n");
     assert!(names_in(&case.path("backups")).is_empty());
 
+    install_client(&case.dir, "interrupted-stop", "kill -TERM \"$(cat pid)\"");
+    let before = format!("flock n/raft.redb true; {RUNNING} STOP=interrupted-stop");
+    case.prints(143, &script(&before, FORTH), "interrupted during STOP");
+    assert!(names_in(&case.path("backups")).is_empty());
+
     case.run(0, &script(&format!("flock n/raft.redb true; {RUNNING}"), FORTH));
     assert_eq!(while_stopped(&case), ["STOP", "backup", "migrate"]);
     assert_converted(&case);
     assert_eq!(names_in(&case.path("backups")), ["n.before-1", "node.tar.gz"]);
+}
+
+#[test]
+fn a_script_does_not_stop_the_node_after_its_precopy_was_killed() {
+    let case = node();
+    let killed = "case $* in *--precopy-for*) kill -TERM $$ ;; esac";
+    install_client(&case.dir, "raftlog", &format!("{killed}; {}", recording_raftlog()));
+    case.run(143, &script(RUNNING, FORTH));
+    assert!(while_stopped(&case).is_empty());
 }
 
 #[test]

@@ -98,10 +98,11 @@ fn has_room(fs: &dyn Fs, copy: &Path, node_bytes: u64, precopied_bytes: u64) -> 
 }
 
 /// Copies the large files of the node in the directory `path`, whose server may be running, so that
-/// [`Request::copy`] into `copy` takes less time. Does nothing if that function would make no copy.
+/// [`Request::copy`] into `copy` takes less time. Does nothing if the node has links, special files or
+/// too many files for that copy, or if space is short.
 ///
 /// # Errors
-/// If the node cannot be listed, or the directory of the precopies cannot be created.
+/// If the node cannot be listed, or a precopy cannot be written. None is then left.
 pub fn precopy(
     fs: &Arc<dyn Fs>,
     path: &Path,

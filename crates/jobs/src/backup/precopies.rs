@@ -33,7 +33,8 @@ impl<'f> Precopies<'f> {
         Precopies { fs, dir, is_kept: false }
     }
 
-    /// Copies the `files` below `root`, and keeps the copies. A file that has disappeared is left out.
+    /// Copies the `files` below `root`, and keeps the copies. A file that fails because it has changed is
+    /// left out.
     pub fn write(
         mut self,
         root: &Path,
@@ -46,21 +47,25 @@ impl<'f> Precopies<'f> {
         fs.set_attributes(&self.dir, PRIVATE_MODE, created.modified_unix_ns)
             .map_err(io_error("protect", &self.dir))?;
         for file in files {
-            let copied = copy_unchecked(fs, file, &self.path_for(root, file), observer);
-            match copied {
-                Err(change::Error::Store(StoreError::Stopped)) => return Err(Error::Cancelled),
-                // The server may delete or shorten a file at any time.
-                Err(_) => {
-                    let _may_not_exist = fs.remove(&self.path_for(root, file));
+            let place = self.path_for(root, file);
+            let size_before = fs.metadata(file).map(|found| found.size_bytes).ok();
+            let Err(error) = copy_unchecked(fs, file, &place, observer) else { continue };
+            // The server may delete or shorten a file at any time.
+            let size_after = fs.metadata(file).map(|found| found.size_bytes).ok();
+            let has_changed = size_after.is_none() || size_after != size_before;
+            match error {
+                change::Error::Store(StoreError::Stopped) => return Err(Error::Cancelled),
+                change::Error::Store(error) if !has_changed => return Err(Error::Store(error)),
+                _ => {
+                    let _may_not_exist = fs.remove(&place);
                 }
-                Ok(()) => {}
             }
         }
         self.is_kept = true;
         Ok(())
     }
 
-    /// The space that the precopies take.
+    /// The size of the precopies. Like the size of a node, it includes holes.
     pub fn bytes(&self) -> u64 {
         self.files().iter().map(|(_, found)| found.size_bytes).sum()
     }

@@ -1,7 +1,9 @@
 //! The file operations that the parts of the executor share.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::change::Error;
@@ -166,13 +168,23 @@ pub(crate) fn update_duplicate(
 
     let mut progress = Progress::comparing(size, observer)?;
     let mut written_offsets = Vec::new();
-    for offset in (0..size).step_by(BLOCK_BYTES as usize) {
-        if !is_equal_at(offset, &mut original_block)? {
-            copy.write_at(offset, &original_block).map_err(failed("write", to))?;
-            copy.write_out(offset, original_block.len() as u64);
-            written_offsets.push(offset);
+    let mut offset = 0;
+    while offset < size
+        && let Some(stored) = stored_in_either(original.as_ref(), copy.as_ref(), offset)
+            .map_err(failed("read", from))?
+    {
+        let start = offset.max(stored.start - stored.start % BLOCK_BYTES).min(size);
+        progress.advance(start - offset)?;
+        offset = start;
+        while offset < stored.end.min(size) {
+            if !is_equal_at(offset, &mut original_block)? {
+                copy.write_at(offset, &original_block).map_err(failed("write", to))?;
+                copy.write_out(offset, original_block.len() as u64);
+                written_offsets.push(offset);
+            }
+            progress.advance(original_block.len() as u64)?;
+            offset += original_block.len() as u64;
         }
-        progress.advance(original_block.len() as u64)?;
     }
     let _needs_root = copy_access(fs, from, to, ALL_BITS);
     copy.sync().map_err(failed("sync", to))?;
@@ -184,6 +196,16 @@ pub(crate) fn update_duplicate(
         progress.advance(0)?;
     }
     progress.finish()
+}
+
+/// The first range from `offset` on that is no hole in at least one of two files.
+fn stored_in_either(
+    one: &dyn VfsFile,
+    other: &dyn VfsFile,
+    offset: u64,
+) -> io::Result<Option<Range<u64>>> {
+    let ranges = [one.stored_from(offset)?, other.stored_from(offset)?];
+    Ok(ranges.into_iter().flatten().min_by_key(|range| (range.start, Reverse(range.end))))
 }
 
 /// Creates a symbolic link with the target and the owner of the link `from`.
