@@ -155,10 +155,10 @@ impl Bench {
         self.reset(release)?;
         self.record(IMPORT.to_owned(), A::import(&log)?);
         self.record(EXPORT_NONE.to_owned(), A::export(&log)?);
-        // Without the imported store, the export has to append every entry.
+        // With an empty file in place of the imported store, the export has to append every entry.
         self.reset(release)?;
         A::import(&log)?;
-        self.shell(release, "rm node/raft.redb.imported; sync -f node")?;
+        self.shell(release, ": > node/raft.redb.imported; sync -f node")?;
         self.record(EXPORT_ALL.to_owned(), A::export(&log)?);
         Ok(())
     }
