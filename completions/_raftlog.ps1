@@ -535,6 +535,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--compression', '--compression', [CompletionResultType]::ParameterName, 'Compression, from 0 (fast) to 9 (small)')
             [CompletionResult]::new('--exclude', '--exclude', [CompletionResultType]::ParameterName, 'Leave out matching paths, such as alloc or ''*.log''; may be repeated')
             [CompletionResult]::new('--copy-to', '--copy-to', [CompletionResultType]::ParameterName, 'For a short downtime, only copy the node into the new directory DIR, and compare the copy')
+            [CompletionResult]::new('--precopy-for', '--precopy-for', [CompletionResultType]::ParameterName, 'For the scripts: while the server runs, only copy the large files for a later --copy-to DIR')
             [CompletionResult]::new('--from-copy', '--from-copy', [CompletionResultType]::ParameterName, 'Pack the copy that --copy-to has made of PATH; the server may be running again')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If the files change too fast, pause the server for at most this long in total: 200ms')
             [CompletionResult]::new('--wal-dir', '--wal-dir', [CompletionResultType]::ParameterName, 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes')

@@ -250,6 +250,7 @@ _raftlog_flag() {
         backup:--compression) kind=text needed=1 ;;
         backup:--exclude) kind=text needed=1 ;;
         backup:--copy-to) kind=directory needed=1 ;;
+        backup:--precopy-for) kind=directory needed=1 ;;
         backup:--from-copy) kind=directory needed=1 ;;
         backup:--pause) kind=text needed=1 ;;
         backup:--wal-dir) kind=directory needed=1 ;;

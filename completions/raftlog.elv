@@ -519,6 +519,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --compression 'Compression, from 0 (fast) to 9 (small)'
             cand --exclude 'Leave out matching paths, such as alloc or ''*.log''; may be repeated'
             cand --copy-to 'For a short downtime, only copy the node into the new directory DIR, and compare the copy'
+            cand --precopy-for 'For the scripts: while the server runs, only copy the large files for a later --copy-to DIR'
             cand --from-copy 'Pack the copy that --copy-to has made of PATH; the server may be running again'
             cand --pause 'If the files change too fast, pause the server for at most this long in total: 200ms'
             cand --wal-dir 'The value of etcd''s own --wal-dir flag; repeat it for each node, in the order of the nodes'

@@ -1468,6 +1468,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s o -l out -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out matching paths, such as alloc or \'*.log\'; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l copy-to -d 'For a short downtime, only copy the node into the new directory DIR, and compare the copy' -r -f -a "(__fish_complete_directories)"
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l precopy-for -d 'For the scripts: while the server runs, only copy the large files for a later --copy-to DIR' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l from-copy -d 'Pack the copy that --copy-to has made of PATH; the server may be running again' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
