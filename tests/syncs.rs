@@ -122,3 +122,19 @@ fn the_script_of_the_writes_after_a_hole_is_synced() {
     let script = synced.find(|path| path.ends_with("later-writes.sh")).expect("a sync");
     assert_eq!(synced.next(), script.parent());
 }
+
+#[test]
+fn only_the_changed_block_of_a_precopy_is_written_and_it_is_synced() {
+    let case = Case::empty();
+    std::fs::create_dir(case.path("n")).unwrap();
+    std::fs::copy(fixtures().join("rust-app/raft.redb"), case.path("n/raft.redb")).unwrap();
+    case.run(0, "head -c 4194304 /dev/urandom > n/state; chmod -R go= n");
+    case.run(0, "raftlog backup n n.tar --precopy-for copy");
+    case.run(0, "printf changed | dd of=n/state bs=1M seek=2 conv=notrunc");
+    let arguments = ["backup", "n", "n.tar", "--copy-to", "copy"];
+    let Some(calls) = strace::calls(&case.dir, &arguments) else { return };
+    let is_on_state = |call: &&String| path_in(call).is_some_and(|path| path.ends_with("state"));
+    let writes = calls.iter().filter(is_on_state).filter(|call| call.contains("pwrite"));
+    assert_eq!(writes.count(), 1, "{calls:#?}");
+    assert_eq!(unsynced(&calls), BTreeSet::new());
+}

@@ -112,7 +112,11 @@ SYNC_TESTS_BY_PLACE = [
     ("crates/jobs/src/change/lease/", [suite("syncs::a_restore_in_place")]),
     (
         "crates/jobs/src/change/",
-        [suite("apply::crashes::a_", level="quick"), suite("apply::crashes::every_sync_is_needed")],
+        [
+            suite("syncs::.*precopy"),
+            suite("apply::crashes::a_", level="quick"),
+            suite("apply::crashes::every_sync_is_needed"),
+        ],
     ),
     ("crates/jobs/src/(assess|rewind)/|src/", [suite("syncs::|runbook::arguments::.*is_synced")]),
     ("", [suite("jobs::a_power_cut_leaves"), suite("syncs::|ownership::.*are_synced")]),

@@ -185,19 +185,6 @@ fn a_copy_equals_the_stopped_node_whatever_has_changed_since_its_precopy() {
 }
 
 #[test]
-fn only_the_changed_block_of_a_precopy_is_written_and_it_is_synced() {
-    let case = node();
-    let change = "printf changed | dd of=n/snapshots/large bs=1M seek=2 conv=notrunc";
-    case.run(0, &format!("{LARGE_STATE}; {PRECOPY}; {change}"));
-    let arguments = ["backup", "n", "n.tar", "--copy-to", "copy"];
-    let Some(calls) = strace::calls(&case.dir, &arguments) else { return };
-    let on_copy = Vec::from_iter(calls.iter().filter(|call| call.contains("snapshots/large>")));
-    assert_eq!(on_copy.iter().filter(|call| call.contains("pwrite")).count(), 1, "{on_copy:#?}");
-    let mut from_write = on_copy.iter().skip_while(|call| !call.contains("pwrite"));
-    assert!(from_write.any(|call| call.contains("sync(")), "{on_copy:#?}");
-}
-
-#[test]
 fn the_update_of_a_precopy_reads_no_holes_and_empties_new_ones() {
     let case = node();
     let punch = "fallocate --punch-hole -o 1M -l 1M n/snapshots/large";

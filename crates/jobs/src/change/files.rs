@@ -139,6 +139,7 @@ pub(crate) fn copy_unchecked(
 ) -> Result<(), Error> {
     let found = fs.metadata(from).map_err(failed("access", from))?;
     let mut progress = Progress::copying(found.size_bytes, observer)?;
+    // This sync is not needed for safety, but it leaves less for the sync of the update.
     copy_contents(fs, (from, to), &mut progress)?.sync().map_err(failed("sync", to))?;
     progress.finish()
 }
