@@ -151,7 +151,7 @@ impl VisitMut for Mutants {
             let is_optional = above.iter().any(|line| line.contains("not needed for safety"));
             let kind = if is_optional { "no sync (optional)" } else { "no sync" };
             let is_on = self.add(at, kind, &original);
-            *expr = parse_quote!((if #is_on { Ok(()) } else { #expr }));
+            *expr = parse_quote!((if #is_on { Ok(Default::default()) } else { #expr }));
             return;
         }
         visit_mut::visit_expr_mut(self, expr);
