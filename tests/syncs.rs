@@ -123,6 +123,30 @@ fn the_script_of_the_writes_after_a_hole_is_synced() {
     assert_eq!(synced.next(), script.parent());
 }
 
+/// Without this mark, `discard` would delete the only copy of these writes.
+#[test]
+fn the_mark_of_a_script_that_could_not_be_written_is_synced_before_the_journal_is_written() {
+    const PAGE: usize = 4096;
+    let case = Case::at("repair/cluster-rescues");
+    case.zero("consul/raft/raft.db", 47 * PAGE, PAGE);
+    let node = case.path("consul").canonicalize().unwrap();
+    let work_dir = node.join(".raftlog/1");
+    let script = work_dir.join("later-writes.sh");
+    let mark = work_dir.join("later-writes.unsaved");
+    let journal = work_dir.join("journal");
+    let paths: [&Path; 4] = [&work_dir, &script, &mark, &journal];
+    let arguments = ["repair", node.to_str().unwrap(), "--in-place", "--allow-loss", "entries"];
+    let Some(calls) = strace::calls_with_full_disk(&case.dir, &paths, &arguments) else { return };
+
+    let creation_of = |path: &Path| {
+        let name = format!("{path:?}");
+        let at = calls.iter().position(|call| call.contains(&name) && call.contains("O_CREAT"));
+        at.unwrap_or_else(|| panic!("{name} is not created: {calls:#?}"))
+    };
+    let between = &calls[creation_of(&mark)..creation_of(&journal)];
+    assert!(between.iter().any(|call| is_sync_of(call, &work_dir)), "{calls:#?}");
+}
+
 #[test]
 fn only_the_changed_block_of_a_precopy_is_written_and_it_is_synced() {
     let case = Case::empty();

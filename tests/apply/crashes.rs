@@ -132,6 +132,10 @@ fn a_journal_whose_sync_has_failed_does_not_come_back_after_a_power_cut() {
         if images.any(|image| is_unfinished(&image.disk)) {
             return Err("the journal is back".to_owned());
         }
+        // Until its removal is durable, the journal needs all its staged files.
+        for (disk, _) in &run.moments {
+            trial.judge_cut(disk, Command::Execute, 0)?;
+        }
         Ok(())
     });
 }

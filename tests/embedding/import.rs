@@ -235,14 +235,14 @@ fn only_the_log_that_the_placeholder_names_is_opened_or_takes_its_place() {
     assert!(code == 12 && errors.contains("a different log"), "{errors}");
 }
 
-pub(super) fn file_on(fs: &SimFs, path: &str) -> Option<Vec<u8>> {
+pub(crate) fn file_on(fs: &SimFs, path: &str) -> Option<Vec<u8>> {
     let file = fs.open(Path::new(path), OpenMode::Read).ok()?;
     let mut bytes = vec![0; file.size().unwrap() as usize];
     file.read_at(0, &mut bytes).unwrap();
     Some(bytes)
 }
 
-pub(super) fn disk_with(path: &Path, bytes: &[u8]) -> SimFs {
+pub(crate) fn disk_with(path: &Path, bytes: &[u8]) -> SimFs {
     let fs = SimFs::new(Profile::StrictPosix);
     let dir = path.parent().unwrap();
     if let Some(root) = dir.parent() {

@@ -12,7 +12,7 @@ mod field;
 mod forecasts;
 mod guessed_codec;
 mod guide;
-mod import;
+pub(crate) mod import;
 mod interrupted_import;
 mod keys;
 mod libraries;

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::fs;
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{EntryPayload, Vote};
@@ -12,10 +13,12 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::storage::MemStorage;
 use raft::{GetEntriesContext, RaftState, Storage};
 use raftlog_raft_rs::{Builder, Groups, LogStore, Record, Switch, WritableStorage};
+use raftlog_vfs::sim::{ImageSampling, SimClock, SimFs};
 use serde_json::{Value, json};
 
 use super::generator::{Grouping, History, MarkEncoding, RaftRsStore};
 use super::tables::{Cell, Contents, Type};
+use crate::embedding::import::{disk_with, file_on};
 use crate::embedding::{Types, block_on, log_id};
 use crate::support::case::Case;
 
@@ -166,6 +169,24 @@ fn an_incomplete_file_with_the_tables_is_not_believed_and_stops_no_start() {
     case.edit(&format!("{FASTLOG}/redb-tables"), |bytes| bytes.truncate(bytes.len() / 2));
     split_off(&builder(&case).open_groups().unwrap(), 3);
     assert_needs_layout(&case);
+}
+
+#[test]
+fn the_file_with_the_tables_is_durable_before_the_last_group_is_removed() {
+    const OLD: &str = "/n/raft.redb";
+    const TABLES: &str = "/n/raft.redb.fastlog/redb-tables";
+    let case = node(&store(Grouping::Tuples, MarkEncoding::Metadata), &[aged(1)]);
+    let disk = disk_with(OLD.as_ref(), &fs::read(case.path("n/raft.redb")).unwrap());
+    let builder = LogStore::builder("/n/raft.redb.fastlog").import_redb(OLD);
+    let builder = builder.other_tables_to("/n/state.redb");
+    let builder = builder.on(Arc::new(disk.clone()), Arc::new(SimClock::new()));
+    let groups = builder.open_groups().unwrap();
+    groups.remove("1").unwrap();
+
+    let tables = file_on(&disk, TABLES).expect("written");
+    for image in disk.disk().images(ImageSampling::default()).distinct() {
+        assert_eq!(file_on(&SimFs::on(image.disk), TABLES).as_ref(), Some(&tables));
+    }
 }
 
 /// Imports through the application's own code, which reads these `histories` in the node's file.

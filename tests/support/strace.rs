@@ -42,6 +42,29 @@ pub fn with_failing_call(call: &str, path: &Path, nth: u32, arguments: &[&str]) 
     Some(strace.stdin(Stdio::null()).output().expect("strace runs"))
 }
 
+/// Runs the real binary in `dir` with a full disk for the `paths`. Returns its opens and syncs of these
+/// paths, as [`calls`] does.
+pub fn calls_with_full_disk(
+    dir: &Path,
+    paths: &[&Path],
+    arguments: &[&str],
+) -> Option<Vec<String>> {
+    if skip_if_unavailable() {
+        return None;
+    }
+    let trace = tempfile::NamedTempFile::new().expect("a file");
+    let mut strace = Command::new("strace");
+    strace.args(["-f", "-y", "-e", "trace=openat,fsync,pwrite64", "-o"]).arg(trace.path());
+    strace.args(["-e", "inject=pwrite64:error=ENOSPC"]);
+    for path in paths {
+        strace.arg("-P").arg(path);
+    }
+    strace.arg(raftlog_path()).args(arguments);
+    strace.current_dir(dir).stdin(Stdio::null()).output().expect("strace runs");
+    let trace = fs::read_to_string(trace.path()).expect("the trace");
+    Some(trace.lines().map(str::to_owned).collect())
+}
+
 /// Runs the real binary, which must succeed. Returns how many bytes it has read from `path`, or `None`
 /// if the test has to be skipped.
 pub fn bytes_read_from(path: &Path, arguments: &[&str]) -> Option<u64> {

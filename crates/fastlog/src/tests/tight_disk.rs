@@ -1,8 +1,12 @@
 //! Tests of a log with default segments on a disk that has room for few or none of them.
 
+use std::path::PathBuf;
+use std::sync::Mutex;
+
 use super::*;
 use crate::{Archive, ArchiveDir, PurgedSegment};
-use raftlog_vfs::sim::Operation;
+use raftlog_vfs::Fs;
+use raftlog_vfs::sim::{Disk, Operation};
 
 fn defaults() -> Options {
     Options { stepping: Stepping::Caller, ..Options::default() }
@@ -236,4 +240,44 @@ fn an_archive_takes_a_segment_again_after_it_was_shortened() {
     fs.remove(Path::new("/log/00000002.seg")).expect("removed");
     assert!(matches!(log.purge(), Err(Error::Fault(fault)) if fault.code == Code::MISSING_FILES));
     assert!(log.purge().expect("purged").segments > 0);
+}
+
+/// Records the size of each segment that it is given, and the disk at that moment.
+struct SizeRecorder {
+    fs: SimFs,
+    kept: Mutex<Vec<(PathBuf, u64, Disk)>>,
+}
+
+impl Archive for SizeRecorder {
+    fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), raftlog_model::IoError> {
+        let size = segment.file.size().expect("known");
+        self.kept.lock().expect("locked").push((segment.path.to_owned(), size, self.fs.disk()));
+        Ok(())
+    }
+}
+
+#[test]
+fn a_power_cut_cannot_make_a_trimmed_segment_longer_than_its_copy_in_the_archive() {
+    let fs = SimFs::new(Profile::StrictPosix);
+    fs.leave_free(64 << 20);
+    let archive = Arc::new(SizeRecorder { fs: fs.clone(), kept: Mutex::default() });
+    let log = sim_log(&fs, &options().with_archive(archive.clone())).expect("created");
+    let group = log.create_group(&GroupId::named("a")).expect("created");
+    for index in 1..=30 {
+        log.write(append_batch(group, &[entry(index, 1, 3000)])).expect("appended");
+        finish_due_work(&log);
+    }
+    log.write(compacted(group, 30, 1)).expect("compacted");
+    let untrimmed = fs.disk();
+    fs.leave_free(0);
+    log.purge().expect("purged");
+
+    let size_on = |disk, path| SimFs::on(disk).metadata(path).expect("a segment").size_bytes;
+    let kept = archive.kept.lock().expect("locked");
+    assert!(kept.iter().any(|(path, size, _)| *size < size_on(untrimmed.clone(), path)));
+    for (path, size, disk) in kept.iter() {
+        for image in disk.images(ImageSampling::default()).distinct() {
+            assert_eq!(size_on(image.disk, path), *size, "{path:?}");
+        }
+    }
 }

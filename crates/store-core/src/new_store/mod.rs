@@ -495,6 +495,8 @@ impl PartialTarget {
         if self.is_directory {
             sync_dir(&self.path)?;
         }
+        // This sync is not needed for safety, because `publish` syncs the same directory after the
+        // rename. It finds a directory that cannot be synced before the target has its name.
         sync_dir(parent_of(&self.path))?;
         self.keep();
         Ok(self.target.clone().sealed(files, bytes))
