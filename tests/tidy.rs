@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 /// The layers of a crate, lowest first. A module may use only modules in lower layers.
 type Layers = &'static [&'static [&'static str]];
 
-const ARCHITECTURE: [(&str, Layers); 5] = [
+const ARCHITECTURE: [(&str, Layers); 6] = [
     (
         "crates/store-core/src",
         &[
@@ -83,6 +83,21 @@ const ARCHITECTURE: [(&str, Layers); 5] = [
             &["write"],
             &["running"],
             &["bulk", "log"],
+        ],
+    ),
+    (
+        "crates/embed/src",
+        &[
+            &["error"],
+            &["files", "persisting", "program"],
+            &["settings"],
+            &["neighbours"],
+            &["node_record", "tables_file"],
+            &["records"],
+            &["group"],
+            &["log"],
+            &["import"],
+            &["builder"],
         ],
     ),
 ];
@@ -167,7 +182,7 @@ fn no_import_runs_upwards() {
             assert_eq!(forbidden_modules(layers, &path, &text), [""; 0], "{dir}/{path}");
         }
     }
-    let [_, (_, store), (_, jobs), _, (_, engine)] = ARCHITECTURE;
+    let [_, (_, store), (_, jobs), _, (_, engine), _] = ARCHITECTURE;
     assert_eq!(forbidden_modules(engine, "read/x.rs", "use crate::write::tail;"), ["write"]);
     assert_eq!(forbidden_modules(store, "formats/x.rs", "use crate::servers::all;"), ["servers"]);
     assert_eq!(
@@ -184,9 +199,9 @@ fn the_store_has_at_most_a_dozen_modules() {
 
 /// A name from the crate's root could come from any layer.
 #[test]
-fn every_import_in_the_store_and_the_engine_names_a_module() {
-    let [_, store, _, _, engine] = ARCHITECTURE;
-    for (dir, layers) in [store, engine] {
+fn every_import_in_the_store_the_engine_and_embed_names_a_module() {
+    let [_, store, _, _, engine, embed] = ARCHITECTURE;
+    for (dir, layers) in [store, engine, embed] {
         let is_module = |name: &&str| layers.concat().contains(name);
         for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
             let other = used_modules(&text).into_iter().find(|name| !is_module(name));

@@ -101,7 +101,7 @@ SYNC_TESTS_BY_PLACE = [
             Tests("raftlog_fastlog", "tests::torn_tails::|tight_disk::a_power_cut"),
         ],
     ),
-    ("crates/embed/src/.*tables_file", [suite("redb_layouts::changing_groups::.*is_durable")]),
+    ("crates/embed/src/tables_file", [suite("redb_layouts::changing_groups::.*is_durable")]),
     ("crates/embed/src/(group|log)", [suite("embedding::adapter::a_closed_group")]),
     (
         "crates/embed/",

@@ -1,38 +1,29 @@
-//! [`Builder`] collects an application's [`Settings`]. `Settings::open` lists the steps of a start.
+//! [`Builder`] collects an application's [`Settings`]. [`start`] lists the steps of a start.
 
 use std::fmt;
 use std::marker::PhantomData;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::import::files::Files;
-use crate::keys::{Declared, record_in};
-use crate::log::Log;
-use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, node_record};
-use raftlog_fastlog::policy::Strategy;
-use raftlog_fastlog::{Memory, Options, PastCache};
-use raftlog_model::{LogIndex, LogState};
+use crate::error::Error;
+use crate::files::Files;
+use crate::import::{self, Export, Import};
+use crate::log::{Adapter, Groups, Log};
+use crate::neighbours;
+use crate::node_record;
+use crate::records::keys::record_in;
+use crate::settings::{Declared, Settings, normalised};
+use raftlog_fastlog::Options;
+use raftlog_model::LogIndex;
 use raftlog_store_core::api::RedbFormat;
-use raftlog_store_core::formats::embedded::{GroupLayout, Record, RedbTables};
-use raftlog_store_core::formats::redb::other_tables::{Whereabouts, set_whereabouts};
-use raftlog_vfs::os::{OsClock, OsFs};
-use raftlog_vfs::{Clock, Fs, Vfs};
-
-/// The default cache, which is large enough for the entries that followers and the state machine
-/// are about to read.
-const RECENT_ENTRIES: Memory = Memory::Lazy { budget_bytes: 64 << 20, prefetch_bytes: 256 << 10 };
-
-/// Removes a trailing `/` or `/.` from `path`. With such an ending, the operating system follows a
-/// link at the path, and cannot open a placeholder file that has replaced a directory.
-pub(crate) fn normalised(path: impl Into<PathBuf>) -> PathBuf {
-    path.into().components().collect()
-}
+use raftlog_store_core::formats::embedded::Record;
+use raftlog_vfs::{Clock, Fs};
 
 /// Opens a log, and creates it if its directory is missing or empty. A directory with only
 /// `lost+found` counts as empty.
 #[must_use]
 pub struct Builder<A> {
-    pub(crate) settings: Settings,
+    settings: Settings,
     adapter: PhantomData<fn() -> A>,
 }
 
@@ -45,95 +36,13 @@ impl<A> fmt::Debug for Builder<A> {
     }
 }
 
-/// Why a log is opened.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    /// A node runs on it.
-    Run,
-    /// It is filled from the old store, or compared with it.
-    Import,
-    /// It is copied to the old store, or compared with it.
-    Export,
-}
-
-/// What the application and its adapter have said about the log.
-#[derive(Clone)]
-pub(crate) struct Settings {
-    pub(crate) program: Program,
-    /// See [`Adapter::types`]. Only openraft has them.
-    pub(crate) types: Option<Types>,
-    pub(crate) purpose: Purpose,
-    /// The directory of the FastLog.
-    pub(crate) path: PathBuf,
-    pub(crate) fs: Arc<dyn Fs>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) options: Options,
-    /// See [`Builder::size_limit`]. It is not in `options`, which the application may replace as a whole.
-    pub(crate) size_limit: Option<u64>,
-    /// Where the application kept its log before it moved to FastLog.
-    pub(crate) old_log: Option<PathBuf>,
-    /// The store of the state machine; see [`Builder::other_tables_to`].
-    pub(crate) other_tables: Option<PathBuf>,
-    /// The redb tables that an import reads and a rollback writes.
-    pub(crate) tables: RedbTables,
-    /// The text of the program's layout file.
-    pub(crate) redb_layout: Option<String>,
-    /// The keys that the program has named, in the order of its calls.
-    pub(crate) keys: Vec<Declared>,
-    /// See [`Builder::sync_commit_index`].
-    pub(crate) syncs_commits: bool,
-    /// See [`Builder::applied_index`].
-    pub(crate) applied_index: Option<LogIndex>,
-    /// See [`Builder::allow_lossy_codec`].
-    pub(crate) allows_lossy_codec: bool,
-    /// See [`Builder::allow_missing_snapshot`].
-    pub(crate) allows_missing_snapshot: bool,
-    /// Whether a new log may be created beside the logs of other stores.
-    pub(crate) has_neighbours: bool,
-    /// The paths beside the log that are not this node's log; see [`Builder::beside`].
-    pub(crate) no_logs: Vec<PathBuf>,
-    /// Whether the program's own code reads the old store, as with `import_from`.
-    pub(crate) has_own_store: bool,
-    /// The number of groups, while they are being copied from the program's own store.
-    pub(crate) imported_groups: Option<usize>,
-    /// Whether an import is filling this log, which is then of no use before it is closed.
-    pub(crate) is_unfinished_copy: bool,
-}
-
 impl<A: Adapter> Builder<A> {
     /// A builder for the log in the directory `path`. Missing parent directories are created.
     pub fn new(path: impl Into<PathBuf>) -> Builder<A> {
-        let settings = Settings {
-            program: A::program(),
-            types: A::types(),
-            purpose: Purpose::Run,
-            path: normalised(path),
-            fs: Arc::new(OsFs),
-            clock: Arc::new(OsClock),
-            // A commit index is written through the page cache. If entries bypassed the cache, the
-            // kernel would have to read their page from the disk before each such write.
-            options: Options {
-                memory: RECENT_ENTRIES,
-                past_cache: Some(PastCache::Never),
-                ..Options::default()
-            },
-            old_log: None,
-            other_tables: None,
-            tables: RedbTables::default(),
-            size_limit: None,
-            redb_layout: None,
-            keys: Vec::new(),
-            syncs_commits: false,
-            applied_index: None,
-            allows_lossy_codec: false,
-            allows_missing_snapshot: false,
-            has_neighbours: false,
-            no_logs: Vec::new(),
-            has_own_store: false,
-            imported_groups: None,
-            is_unfinished_copy: false,
-        };
-        Builder { settings, adapter: PhantomData }
+        Builder {
+            settings: Settings::new(A::program(), A::types(), path.into()),
+            adapter: PhantomData,
+        }
     }
 
     /// Takes over the redb log at `path` at the first start: copies it, compares the copy, and
@@ -305,7 +214,7 @@ impl<A: Adapter> Builder<A> {
     pub fn open(self) -> A::Outcome<A> {
         A::run(move || {
             let applied_index = self.settings.applied_index;
-            let group = self.settings.open()?.only_group()?;
+            let group = start(self.settings)?.only_group()?;
             if let Some(applied) = applied_index {
                 group.raise_commit_to_applied(applied)?;
             }
@@ -324,87 +233,49 @@ impl<A: Adapter> Builder<A> {
                     group instead";
                 return Err(Error::Settings(what.to_owned()));
             }
-            Groups::new(self.settings.open()?)
+            Groups::new(start(self.settings)?)
         })
     }
 }
 
-impl Settings {
-    /// The state of a new group, which has only a schema name and a note. Fails if the settings
-    /// cannot work.
-    pub(crate) fn new_group(&self) -> Result<LogState, Error> {
-        if let Some(Declared { name, .. }) = self.keys.iter().find(|key| key.record.is_none()) {
-            return Err(Error::Settings(format!(
-                "expected a key name that identifies its record, found {name:?}. Use `redb_key_of`"
-            )));
-        }
-        if self.applied_index.is_some() && !self.program.is_raft_rs() {
-            let what =
-                "`applied_index` is for raft-rs. Remove it: openraft asks the state machine itself";
-            return Err(Error::Settings(what.to_owned()));
-        }
-        let codec = self.program.codec;
-        let (schema, note) = GroupLayout::describe(codec, &self.tables).map_err(Error::Settings)?;
-        let schema = Some(self.program.schema_name(schema, codec));
-        let mut new_group = LogState { schema, note, ..LogState::default() };
-        if self.other_tables.is_some() {
-            // A rollback must merge the state machine's tables into the log's file, even on a node
-            // that joined later and so never had an import.
-            set_whereabouts(&mut new_group, Whereabouts::SplitOff);
-        }
-        Ok(new_group)
+/// The calls with which an adapter moves a log between FastLog and the program's own store.
+#[doc(hidden)]
+impl<A: Adapter> Builder<A> {
+    pub fn begin_import(self, old: PathBuf) -> Result<Import<A>, Error> {
+        Import::begin(self.settings, old)
     }
 
-    /// Starts a node: imports its old log, opens the FastLog, checks that the node's files belong
-    /// together, and leaves a placeholder at the path of the old log.
-    fn open(self) -> Result<Arc<Log>, Error> {
-        // Wrong settings are refused before an import begins.
-        self.new_group()?;
-        if let Some(old_log) = &self.old_log {
-            import::take_over(&self, old_log)?;
-        }
-        neighbours::refuse_new_log(&self)?;
-        Files(&self.fs).create_parent(&self.path)?;
-        let log = self.open_engine()?;
-
-        let settings = &log.settings;
-        let files = node_record::read(settings, log.engine());
-        log.keep_record(node_record::for_start(settings, log.engine(), &files)?);
-
-        // The placeholder must follow a FastLog that was moved, even if the program no longer imports.
-        let old_log = settings
-            .old_log
-            .clone()
-            .or_else(|| node_record::outdated_placeholder(settings, &files));
-        if let Some(old_log) = &old_log {
-            import::ensure_placeholder(settings, old_log)?;
-        }
-        Ok(log)
+    /// Finishes the `import`, and returns a builder whose log opens as any imported one.
+    pub fn finish_import(import: &Import<A>) -> Result<Builder<A>, Error> {
+        Ok(Builder { settings: import.finish()?, adapter: PhantomData })
     }
 
-    /// Opens the log for an import or an export, which reads the entries in order and needs no cache.
-    pub(crate) fn open_for_copy(mut self, purpose: Purpose) -> Result<Arc<Log>, Error> {
-        self.purpose = purpose;
-        self.options.memory = Memory::Index;
-        self.open_engine()
+    pub fn begin_export(self, old: PathBuf) -> Result<Export<A>, Error> {
+        Export::begin(self.settings, old)
     }
+}
 
-    /// Opens or creates the FastLog, without any check of the files beside it.
-    fn open_engine(self) -> Result<Arc<Log>, Error> {
-        let new_group = self.new_group()?;
-        let options = Options {
-            strategy: Some(Strategy::MemFirst),
-            size_limit: self.size_limit.or(self.options.size_limit),
-            ..self.options.clone()
-        };
-        let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&self.fs);
-        // `neighbours` has a check of its own, which can look into a redb file.
-        let engine =
-            options.beside_other_logs().open_or_create(vfs, Arc::clone(&self.clock), &self.path)?;
-        // Free space now, because a node that a full disk has stopped may not get as far as its
-        // next compaction. A failure does not stop the start, and `purge_error` reports it.
-        let _shows_in_purge_error = engine.purge_if_full();
-        engine.purge_in_background()?;
-        Ok(Arc::new(Log::new(engine, new_group, self)))
+/// Starts a node: imports its old log, opens the FastLog, checks that the node's files belong
+/// together, and leaves a placeholder at the path of the old log.
+fn start(settings: Settings) -> Result<Log, Error> {
+    // Wrong settings are refused before an import begins.
+    settings.new_group()?;
+    if let Some(old_log) = &settings.old_log {
+        import::take_over(&settings, old_log)?;
     }
+    neighbours::refuse_new_log(&settings)?;
+    Files(&settings.fs).create_parent(&settings.path)?;
+    let log = Log::open(settings)?;
+
+    let settings = log.settings();
+    let files = node_record::read(settings, log.engine());
+    log.keep_record(node_record::for_start(settings, log.engine(), &files)?);
+
+    // The placeholder must follow a FastLog that was moved, even if the program no longer imports.
+    let old_log =
+        settings.old_log.clone().or_else(|| node_record::outdated_placeholder(settings, &files));
+    if let Some(old_log) = &old_log {
+        import::ensure_placeholder(settings, old_log)?;
+    }
+    Ok(log)
 }

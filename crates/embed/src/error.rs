@@ -147,3 +147,15 @@ mod tests {
         }
     }
 }
+
+/// Tells the operator about something that does not stop a start, an import or an export.
+pub(crate) fn warn(path: &Path, what: &str) {
+    #[cfg(feature = "tracing")]
+    tracing::warn!("{}: {what}", path.display());
+    // A closed stream must not stop the node.
+    #[cfg(not(feature = "tracing"))]
+    let _ = std::io::Write::write_all(
+        &mut std::io::stderr(),
+        format!("raftlog: {}: {what}\n", path.display()).as_bytes(),
+    );
+}

@@ -1,13 +1,15 @@
 //! [`Group`]: one Raft group, with entries and records in the program's codec.
 
 mod for_adapters;
+mod purged_members;
+pub(crate) mod shared;
 mod start;
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::Error;
-use crate::log::Log;
+use crate::error::Error;
+use crate::group::shared::SharedLog;
 use crate::records::Records;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Durability};
@@ -21,7 +23,7 @@ use raftlog_store_core::formats::embedded::{GroupLayout, Record, with_lookup};
 /// look at the group's current state, so a group must have one writer.
 #[derive(Clone)]
 pub struct Group {
-    log: Arc<Log>,
+    log: Arc<SharedLog>,
     number: GroupNo,
     records: Arc<Records>,
     /// The state of a group that the log does not have yet, while its first batch is being built.
@@ -29,7 +31,7 @@ pub struct Group {
 }
 
 impl Group {
-    pub(crate) fn new(log: Arc<Log>, number: GroupNo, records: Arc<Records>) -> Group {
+    pub(crate) fn new(log: Arc<SharedLog>, number: GroupNo, records: Arc<Records>) -> Group {
         Group { log, number, records, draft: None }
     }
 
@@ -40,7 +42,7 @@ impl Group {
 
     /// The log that the group is in.
     pub fn engine(&self) -> &FastLog {
-        self.log.engine()
+        &self.log.engine
     }
 
     /// Lets a thread of the log free the space of removed entries once their removal is written, and returns

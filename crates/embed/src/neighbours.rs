@@ -6,9 +6,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::Error;
-use crate::builder::Settings;
-use crate::import::files::{EXPORTED, Files, IMPORTED};
+use crate::error::Error;
+use crate::files::{EXPORTED, Files, IMPORTED};
+use crate::settings::Settings;
 use raftlog_store_core::api::RedbSchema;
 use raftlog_store_core::app_files::SQLITE_MAGIC;
 use raftlog_store_core::formats::redb::holds_log;

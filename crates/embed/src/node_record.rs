@@ -9,8 +9,8 @@ mod refusals;
 
 use std::path::{Path, PathBuf};
 
-use crate::Error;
-use crate::builder::Settings;
+use crate::error::Error;
+use crate::settings::Settings;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, FastLog};
@@ -20,7 +20,7 @@ use raftlog_store_core::formats::embedded::NodeRecord;
 use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::parent_of;
 
-pub(crate) use refusals::{refuse_linked_copy, refuse_other_state};
+pub(crate) use refusals::{refuse_linked_copy, refuse_other_state, upgrade_step};
 
 /// The groups of `engine` with their states, sorted.
 pub(crate) fn groups_of(engine: &FastLog) -> impl Iterator<Item = (GroupId, GroupNo, LogState)> {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::Error;
+use crate::error::Error;
 use raftlog_fastlog::Ticket;
 use raftlog_fastlog::policy::Ack;
 

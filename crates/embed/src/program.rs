@@ -6,35 +6,11 @@
 use std::borrow::Cow;
 use std::path::Path;
 
-use crate::{Error, Group};
+use crate::error::Error;
 use raftlog_model::{Entry, HardState, LogId, LogState};
 use raftlog_store_core::codec::{Encoding, ValueCodec};
 use raftlog_store_core::formats::embedded::{GroupLayout, Record};
 use raftlog_store_core::formats::redb::described::SCHEMA_NAME;
-
-/// A log store that [`Builder`](crate::Builder) and [`Groups`](crate::Groups) can open.
-///
-/// The `LogStore` of each adapter implements this trait. Do not implement it for other types.
-pub trait Adapter: From<Group> + Send + 'static {
-    /// What a call that waits for the disk returns: a result, or a future of one.
-    type Outcome<T: Send + 'static>;
-
-    /// How the program encodes its log.
-    #[doc(hidden)]
-    fn program() -> Program;
-
-    /// How the program decodes its records, if the Raft library lets it choose their types.
-    #[doc(hidden)]
-    fn types() -> Option<Types> {
-        None
-    }
-
-    /// Does work that waits for the disk.
-    #[doc(hidden)]
-    fn run<T: Send + 'static>(
-        work: impl FnOnce() -> Result<T, Error> + Send + 'static,
-    ) -> Self::Outcome<T>;
-}
 
 /// Decodes bytes with the program's own types, or says why it cannot.
 type Decode<T> = fn(&[u8]) -> Result<T, String>;

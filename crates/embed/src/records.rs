@@ -5,16 +5,24 @@
 //! FastLog's own fields repeat the numbers, here term 3 and node 1 in the HardState, because the engine and
 //! the raftlog tool do not have the program's types.
 
+pub(crate) mod guessed_codec;
+pub(crate) mod keys;
+pub(crate) mod lost;
+pub(crate) mod membership_places;
+mod newest_entries;
+pub(crate) mod resume;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::builder::Settings;
-use crate::keys::Key;
-use crate::newest_entries::NewestEntries;
+use crate::error::Error;
 use crate::persisting::AwaitedWrite;
-use crate::purged_members::MembershipPlaces;
-use crate::resume::Run;
-use crate::{Error, Value};
+use crate::program::Value;
+use crate::records::keys::Key;
+use crate::records::membership_places::MembershipPlaces;
+use crate::records::newest_entries::NewestEntries;
+use crate::records::resume::Run;
+use crate::settings::Settings;
 use raftlog_fastlog::Batch;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_model::{HardState, LogState, StableValue};

@@ -7,10 +7,9 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use crate::Error;
-use crate::builder::Settings;
-use crate::import::files::{Files, failed};
-use crate::import::warn;
+use crate::error::{Error, warn};
+use crate::files::{Files, failed};
+use crate::settings::Settings;
 use raftlog_fastlog::format::ANCHOR_FILE;
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::formats::embedded::{Siblings, TABLES_FILE};

@@ -75,7 +75,7 @@ where
     A: Closes,
     F: Future<Output = Result<Vec<(GroupId, S)>, String>>,
 {
-    let import = Arc::new(unblock(move || Import::begin(builder, old)).await?);
+    let import = Arc::new(unblock(move || builder.begin_import(old)).await?);
     if import.work() != Work::Nothing {
         let source = import.old();
         let mut progress = import.progress();
@@ -109,7 +109,7 @@ where
             close(stores).await?;
         }
     }
-    unblock(move || import.finish()).await
+    unblock(move || Builder::finish_import(&import)).await
 }
 
 /// Exports the log to a store at `old`, if there is one. `open` returns a log for each of the names.
@@ -127,7 +127,7 @@ where
     F: Future<Output = Result<Vec<S>, String>>,
 {
     let (mut export, mut groups) = unblock(move || {
-        let export = Export::begin(builder, old)?;
+        let export = builder.begin_export(old)?;
         export.groups(is_single).map(|groups| (export, groups))
     })
     .await?;

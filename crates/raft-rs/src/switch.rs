@@ -452,7 +452,7 @@ fn import<S: Storage, E: Display>(
     old: PathBuf,
     open: impl FnOnce(PathBuf) -> Result<Vec<(GroupId, S)>, E>,
 ) -> Result<Builder<LogStore>, Error> {
-    let import = Import::begin(builder, old)?;
+    let import = builder.begin_import(old)?;
     if import.work() != Work::Nothing {
         let path = import.old();
         let mut progress = import.progress();
@@ -491,7 +491,7 @@ fn import<S: Storage, E: Display>(
             copies.into_iter().next().map(LogStore::close).transpose()?;
         }
     }
-    import.finish()
+    Builder::finish_import(&import)
 }
 
 /// Fails unless each of the `stores` equals its group of the FastLog.
@@ -529,7 +529,7 @@ fn export<S: WritableStorage, E: Display>(
     is_single: bool,
     mut open: impl FnMut(PathBuf, Vec<String>) -> Result<Vec<S>, E>,
 ) -> Result<(), Error> {
-    let mut export = Export::begin(builder, old)?;
+    let mut export = builder.begin_export(old)?;
     let groups = export.groups(is_single)?;
     let names: Vec<String> =
         groups.iter().map(|(id, _)| id.name().unwrap_or_default().to_owned()).collect();
@@ -677,7 +677,7 @@ mod tests {
 
     #[test]
     fn the_digest_of_a_copy_matches_no_other_log() -> Result<(), Error> {
-        let mut progress = Import::begin(builder("/log"), "/old".into())?.progress();
+        let mut progress = builder("/log").begin_import("/old".into())?.progress();
         let log = builder("/log").open()?;
         let mut digest = RowDigest::default();
         submit(&log, &[entry(1, b"one"), entry(2, b"two")], &mut digest)?.wait_for(Ack::Written)?;

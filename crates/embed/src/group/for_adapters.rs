@@ -4,11 +4,13 @@
 use std::path::Path;
 use std::sync::{Arc, MutexGuard};
 
-use crate::persisting::AwaitedWrite;
-use crate::purged_members::MembershipPlaces;
+use crate::error::Error;
+use crate::group::Group;
+use crate::persisting::{AwaitedWrite, Persisting};
+use crate::program::Value;
+use crate::records::membership_places::MembershipPlaces;
+use crate::records::resume::ResumeRule;
 use crate::records::{Readability, Records};
-use crate::resume::ResumeRule;
-use crate::{Error, Group, Persisting, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::{LogId, LogIndex, LogState};
@@ -45,7 +47,7 @@ impl Group {
 
     /// Like [`Group::submit`], but the write waits a while for the batches of other groups.
     pub fn submit_held(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
-        if !self.log.is_shared() {
+        if !self.log.has_many_groups() {
             return self.submit(batch, mark);
         }
         Ok(self.add_awaited_write(self.engine().submit_held(batch)?, mark))
@@ -272,7 +274,7 @@ impl Group {
 
     /// Makes everything durable. If this is the log's only group, also closes the log.
     pub fn close(&self) -> Result<(), Error> {
-        if !self.log.is_shared() {
+        if !self.log.has_many_groups() {
             return self.log.close();
         }
         self.engine().sync()?;

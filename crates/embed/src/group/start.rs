@@ -1,9 +1,9 @@
 //! What an application tells a [`Group`] at its start: the node's id on openraft, and the applied index on
 //! raft-rs.
 
-use crate::builder::Purpose;
-use crate::import::warn;
-use crate::{Error, Group};
+use crate::error::{Error, warn};
+use crate::group::Group;
+use crate::settings::Purpose;
 use raftlog_fastlog::Batch;
 use raftlog_model::{IndexRange, LogIndex};
 

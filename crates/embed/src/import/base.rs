@@ -3,13 +3,14 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::builder::Settings;
-use crate::import::files::{Files, IMPORTED, OldLog};
+use crate::error::{Error, warn};
+use crate::files::{Files, IMPORTED, OldLog};
+use crate::import::ensure_placeholder;
 use crate::import::own_store::{check_places, has_imported_groups, state_machine_of};
 use crate::import::pages::refuse_damaged_redb;
-use crate::import::{ensure_placeholder, warn};
 use crate::log::Log;
-use crate::{Error, node_record};
+use crate::node_record;
+use crate::settings::Settings;
 use raftlog_store_core::formats::embedded::GroupLayout;
 use raftlog_store_core::formats::redb::other_tables::{Seed, Whereabouts, whereabouts};
 use raftlog_store_core::io::shell::with_suffix;
@@ -40,7 +41,7 @@ pub(super) enum Base {
 impl Base {
     /// Chooses the base for the export of `log` to `old`, and makes sure that a placeholder is at `old`.
     pub(super) fn find(log: &Log, old: &Path) -> Result<Base, Error> {
-        let settings = &log.settings;
+        let settings = log.settings();
         check_places(settings, old)?;
         let shared = shared_store(log, old)?;
         ensure_placeholder(settings, old)?;
@@ -55,7 +56,7 @@ impl Base {
 
     /// Prefers the imported store, and fails if that store is needed but cannot be used.
     fn without_shared_store(log: &Log, old: &Path) -> Result<Base, Error> {
-        let settings = &log.settings;
+        let settings = log.settings();
         let files = Files(&settings.fs);
         let node = node_record::read(settings, log.engine());
         let path = node.base.clone().unwrap_or_else(|| with_suffix(old, IMPORTED));
@@ -110,7 +111,7 @@ impl Base {
                 path.display()
             ),
             Base::New => "there is no imported store, as on a node that joined on FastLog".into(),
-            Base::Imported(path) if !placeholder_names_store(&log.settings, old) => {
+            Base::Imported(path) if !placeholder_names_store(log.settings(), old) => {
                 let what = format!(
                     "keys and tables other than the Raft log are taken from {}. The placeholder does \
                      not name that store, so check that the node used it last",
@@ -135,7 +136,7 @@ impl Base {
 
 /// The store of the state machine, if the old application keeps its log in that store too.
 fn shared_store(log: &Log, old: &Path) -> Result<Option<PathBuf>, Error> {
-    let settings = &log.settings;
+    let settings = log.settings();
     let node = node_record::read(settings, log.engine());
     node_record::refuse_other_state(settings, log.engine(), &node)?;
     match state_machine_of(settings, old) {
@@ -162,7 +163,7 @@ fn is_split(log: &Log) -> bool {
 /// Whether `import_from` has kept a store. `import_redb` keeps one too, but that has nothing of its own.
 fn has_had_imported_store(log: &Log, old: &Path) -> bool {
     let mut groups = node_record::groups_of(log.engine());
-    placeholder_names_store(&log.settings, old)
+    placeholder_names_store(log.settings(), old)
         || groups.any(|(.., state)| GroupLayout::imported_groups(&state).is_some())
 }
 

@@ -8,8 +8,8 @@ use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::Error;
-use crate::import::files::{Files, failed};
+use crate::error::Error;
+use crate::files::{Files, failed};
 use raftlog_store_core::app_files::SQLITE_MAGIC;
 use raftlog_store_core::io::lock::lock_shared;
 use raftlog_store_core::io::shell::with_suffix;
@@ -121,7 +121,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::import::files::OldLog;
+    use crate::files::OldLog;
     use raftlog_vfs::sim::{Profile, SimClock, SimFs};
     use raftlog_vfs::{Fs, LockMode, OpenMode};
 

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::builder::Settings;
+use crate::error::{Error, warn};
 use crate::import::old_group::{OldGroup, cannot_import};
 use crate::import::redb_log::{never_cancel, open_checked, refuse_damage};
-use crate::import::{Progress, Work, warn};
+use crate::import::{Progress, Work};
 use crate::log::LISTED_MAX;
-use crate::lost_records::NAME_IT;
-use crate::{Error, keys, node_record};
+use crate::node_record;
+use crate::records::keys;
+use crate::records::lost::NAME_IT;
+use crate::settings::Settings;
 use raftlog_model::{GroupId, IndexRange, LogIndex, LogState, Severity};
 use raftlog_store_core::api::{LogSource, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;

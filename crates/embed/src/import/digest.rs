@@ -3,8 +3,9 @@
 
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::error::Error;
+use crate::group::Group;
 use crate::import::Progress;
-use crate::{Error, Group};
 use raftlog_model::LogId;
 
 /// A digest of the entries of one group, in the program's codec.

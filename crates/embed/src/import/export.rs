@@ -11,15 +11,16 @@ use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::builder::{Purpose, Settings, normalised};
+use crate::error::Error;
+use crate::files::{EXPORTED, Files, OldLog, failed};
 use crate::import::base::{Base, advice_for_keys, placeholder_names_store};
 use crate::import::closed::{ClosedStore, Listing};
-use crate::import::files::{EXPORTED, Files, OldLog, failed};
 use crate::import::own_store::{Work, state_machine_of, stores};
 use crate::import::{Progress, take_over, two_logs};
-use crate::log::Log;
+use crate::log::{Adapter, Log};
 use crate::neighbours::REDB;
-use crate::{Adapter, Builder, Error, node_record};
+use crate::node_record;
+use crate::settings::{Purpose, Settings, normalised};
 use raftlog_model::GroupId;
 use raftlog_store_core::app_files::why_outdated;
 use raftlog_store_core::io::shell::with_suffix;
@@ -44,7 +45,7 @@ pub struct Export<A> {
     /// The files of that base when they were copied.
     copied: Listing,
     /// The FastLog, if there is one. Its lock keeps the new program and other exports out.
-    log: Option<Arc<Log>>,
+    log: Option<Log>,
     adapter: PhantomData<fn() -> A>,
 }
 
@@ -59,9 +60,9 @@ impl<A> Drop for Export<A> {
 
 impl<A: Adapter> Export<A> {
     /// Opens the FastLog if there is one, and decides what has to be done.
-    pub fn begin(builder: Builder<A>, old: PathBuf) -> Result<Export<A>, Error> {
+    pub(crate) fn begin(settings: Settings, old: PathBuf) -> Result<Export<A>, Error> {
         let old = normalised(old);
-        let settings = Settings { old_log: Some(old.clone()), ..builder.settings };
+        let settings = Settings { old_log: Some(old.clone()), ..settings };
         let files = Files(&settings.fs);
         if files.old_log(&old)? != OldLog::Present {
             // This finishes an import that a power cut has interrupted, and notices a log that is lost.
@@ -189,7 +190,7 @@ impl<A: Adapter> Export<A> {
         self.work
     }
 
-    /// See [`Builder::allow_missing_snapshot`].
+    /// See `Builder::allow_missing_snapshot`.
     pub fn allows_missing_snapshot(&self) -> bool {
         self.settings.allows_missing_snapshot
     }
@@ -257,7 +258,7 @@ impl<A: Adapter> Export<A> {
         {
             files.discard(&state)?;
         }
-        log.close()?;
+        log.shared.close()?;
         files.rename(new, &files.name_to_keep(new, EXPORTED)?)
     }
 
@@ -327,13 +328,13 @@ impl<A: Adapter> Export<A> {
 }
 
 /// Opens the FastLog, if there is one. Refuses a FastLog that belongs to another node than `old`.
-fn open_fastlog(settings: &Settings, old: &Path) -> Result<Option<Arc<Log>>, Error> {
+fn open_fastlog(settings: &Settings, old: &Path) -> Result<Option<Log>, Error> {
     let files = Files(&settings.fs);
     if !files.holds_store(&settings.path)? {
         return Ok(None);
     }
     require_renamable(settings)?;
-    let log = settings.clone().open_for_copy(Purpose::Export)?;
+    let log = Log::open_for_copy(settings.clone(), Purpose::Export)?;
     let node = node_record::read(settings, log.engine());
     node_record::refuse_linked_copy(settings, &node)?;
     if files.exists(old)? {

@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
-use crate::Error;
-use crate::builder::Settings;
+use crate::error::Error;
+use crate::files::{Files, IMPORTING, OldLog};
 use crate::import::copy::Source;
-use crate::import::files::{Files, IMPORTING, OldLog};
 use crate::import::{destinations, two_logs};
+use crate::settings::Settings;
 use raftlog_store_core::formats::redb::other_tables::has_other_tables;
 use raftlog_store_core::io::shell::with_suffix;
 

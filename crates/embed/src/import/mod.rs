@@ -16,10 +16,9 @@ mod closed;
 mod copy;
 mod digest;
 mod export;
-pub(crate) mod files;
 mod from_redb;
 mod old_group;
-pub(crate) mod own_store;
+mod own_store;
 mod pages;
 mod placeholders;
 mod progress;
@@ -27,10 +26,11 @@ mod redb_log;
 
 use std::path::Path;
 
-use crate::Error;
-use crate::builder::Settings;
-use crate::import::files::{Files, IMPORTED, OldLog};
-use raftlog_store_core::io::shell::{quoted_path, with_suffix};
+use crate::error::{Error, warn};
+use crate::files::{Files, IMPORTED, OldLog};
+use crate::node_record::upgrade_step;
+use crate::settings::Settings;
+use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::io::strict_reads::with_strict_reads;
 
 pub use digest::RowDigest;
@@ -110,16 +110,6 @@ pub(crate) fn ensure_placeholder(settings: &Settings, old: &Path) -> Result<(), 
     }
 }
 
-/// The step that replaces the redb log at `old` with a placeholder, and keeps the FastLog `new`.
-pub(crate) fn upgrade_step(old: &Path, new: &Path) -> String {
-    format!(
-        "run `raftlog migrate {} {} --to fastlog --in-place`, with `--other-tables-to FILE` if the state \
-         machine is in the old log's file",
-        quoted_path(old),
-        quoted_path(new)
-    )
-}
-
 /// The error for an old and a new log that both exist and differ.
 fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
     let what = format!(
@@ -131,16 +121,4 @@ fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
         upgrade_step(old, new)
     );
     Error::Import { path: old.to_owned(), what }
-}
-
-/// Tells the operator about something that does not stop a start, an import or an export.
-pub(crate) fn warn(path: &Path, what: &str) {
-    #[cfg(feature = "tracing")]
-    tracing::warn!("{}: {what}", path.display());
-    // A closed stream must not stop the node.
-    #[cfg(not(feature = "tracing"))]
-    let _ = std::io::Write::write_all(
-        &mut std::io::stderr(),
-        format!("raftlog: {}: {what}\n", path.display()).as_bytes(),
-    );
 }

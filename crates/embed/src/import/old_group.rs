@@ -3,10 +3,11 @@
 
 use std::path::Path;
 
-use crate::builder::Settings;
-use crate::keys::word;
+use crate::error::Error;
+use crate::program::{Program, Types};
 use crate::records::Records;
-use crate::{Error, Program, Types};
+use crate::records::keys::word;
+use crate::settings::Settings;
 use raftlog_model::{GroupId, HardState, IndexRange, LogIndex, LogState, SnapshotNote};
 use raftlog_store_core::api::{HeadPiece, Store};
 use raftlog_store_core::formats::embedded::{

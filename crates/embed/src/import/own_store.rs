@@ -1,23 +1,24 @@
 //! The file handling of `import_from`, in which the program's own store reads the old log. The adapter
 //! copies and compares, because only it knows the traits of its Raft library.
 //!
-//! The adapter calls [`Import::begin`], then [`Import::copies`] for each of the [`Work::steps`], and
-//! then [`Import::finish`].
+//! The adapter calls `Builder::begin_import`, then [`Import::copies`] for each of the [`Work::steps`],
+//! and then `Builder::finish_import`.
 
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
-use crate::builder::{Purpose, Settings, normalised};
+use crate::error::Error;
+use crate::files::{Files, IMPORTING, ImportLock, OldLog};
 use crate::import::closed::ClosedStore;
-use crate::import::files::{Files, IMPORTING, ImportLock, OldLog};
 use crate::import::pages::refuse_damaged_redb;
 use crate::import::redb_log::never_cancel;
 use crate::import::{Progress, destinations, two_logs};
-use crate::log::Log;
-use crate::{Adapter, Builder, Error, node_record};
+use crate::log::{Adapter, Log};
+use crate::node_record;
+use crate::settings::{Purpose, Settings, normalised};
 use raftlog_fastlog::policy::{Ack, Durability};
-use raftlog_model::{GroupId, LogState};
+use raftlog_model::GroupId;
 use raftlog_store_core::api::RedbSchema;
 use raftlog_store_core::formats::embedded::GroupLayout;
 use raftlog_store_core::formats::redb::RedbStore;
@@ -88,14 +89,6 @@ pub(super) fn state_machine_of(settings: &Settings, old: &Path) -> Option<PathBu
     settings.other_tables.as_deref().and_then(Path::file_name).map(|name| old.with_file_name(name))
 }
 
-/// Notes the number of imported groups in a group that is being imported, so that an export can tell
-/// whether a group was removed since.
-pub(crate) fn note_imported_groups(settings: &Settings, state: &mut LogState) {
-    if let Some(count) = settings.imported_groups {
-        GroupLayout::set_imported_groups(state, count);
-    }
-}
-
 /// Whether `log` is known to have every group of the imported store.
 pub(super) fn has_imported_groups(log: &Log) -> bool {
     let engine = log.engine();
@@ -161,7 +154,7 @@ fn is_split_into(settings: &Settings, old: &Path, state: &Path) -> bool {
 /// Opens a store for each of the groups `ids`, and creates missing groups if `creates` is set. `None`
 /// if the log then lacks one of these groups, or has another group.
 pub(super) fn stores<A: Adapter>(
-    log: &Arc<Log>,
+    log: &Log,
     ids: &[GroupId],
     creates: bool,
 ) -> Result<Option<Vec<A>>, Error> {
@@ -227,10 +220,9 @@ fn destination_of_old_store(settings: &Settings, old: &Path) -> Result<Option<Pa
 impl<A: Adapter> Import<A> {
     /// Decides from the old store and the FastLog what has to be done. If there is work, no other
     /// process can import until this value is dropped.
-    pub fn begin(builder: Builder<A>, old: PathBuf) -> Result<Import<A>, Error> {
+    pub(crate) fn begin(settings: Settings, old: PathBuf) -> Result<Import<A>, Error> {
         let old = normalised(old);
-        let settings =
-            Settings { old_log: Some(old.clone()), has_own_store: true, ..builder.settings };
+        let settings = Settings { old_log: Some(old.clone()), has_own_store: true, ..settings };
         // Wrong settings are refused before an import begins.
         settings.new_group()?;
         refuse_lossy_codec(&settings)?;
@@ -258,7 +250,7 @@ impl<A: Adapter> Import<A> {
         self.work
     }
 
-    /// See [`Builder::allow_missing_snapshot`].
+    /// See `Builder::allow_missing_snapshot`.
     pub fn allows_missing_snapshot(&self) -> bool {
         self.settings.allows_missing_snapshot
     }
@@ -286,7 +278,7 @@ impl<A: Adapter> Import<A> {
             settings.options.level = Some(Durability::Low);
             settings.options.follow_load = true;
         }
-        let log = settings.open_for_copy(Purpose::Import)?;
+        let log = Log::open_for_copy(settings, Purpose::Import)?;
         if self.work == Work::Copy {
             log.keep_record(node_record::for_import(
                 &self.settings,
@@ -308,8 +300,8 @@ impl<A: Adapter> Import<A> {
     }
 
     /// Puts the placeholder in the place of the old store. Both logs must be closed, and equal. Returns
-    /// the builder, whose log then opens as any imported one.
-    pub fn finish(&self) -> Result<Builder<A>, Error> {
+    /// the settings with which the node then starts.
+    pub(crate) fn finish(&self) -> Result<Settings, Error> {
         let files = Files(&self.settings.fs);
         let new = self.settings.path.as_path();
         if self.work != Work::Nothing {
@@ -338,8 +330,6 @@ impl<A: Adapter> Import<A> {
         if let Some(lock) = lock {
             lock.release()?;
         }
-        let mut builder = Builder::new(new);
-        builder.settings = self.settings.clone();
-        Ok(builder)
+        Ok(self.settings.clone())
     }
 }

@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
-use crate::Error;
-use crate::builder::Settings;
+use crate::error::Error;
+use crate::files::Files;
 use crate::import::closed::{PATIENCE, paths_in};
-use crate::import::files::Files;
 use crate::neighbours::REDB;
+use crate::settings::Settings;
 use raftlog_store_core::api::StoreError;
 use raftlog_store_core::app_files::check_redb_pages;
 use raftlog_store_core::io::lock::lock_shared;

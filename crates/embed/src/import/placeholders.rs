@@ -5,9 +5,8 @@
 
 use std::path::Path;
 
-use crate::Error;
-use crate::import::files::{Files, IMPORTED, IMPORTING, copy_bytes, failed};
-use crate::import::warn;
+use crate::error::{Error, warn};
+use crate::files::{Files, IMPORTED, IMPORTING, copy_bytes, failed};
 use raftlog_store_core::io::files::has_bytes_at;
 use raftlog_store_core::io::paths::{absolute, in_resolved_dir, resolved};
 use raftlog_store_core::io::shell::with_suffix;

@@ -3,9 +3,9 @@
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use crate::Error;
-use crate::builder::Settings;
+use crate::error::Error;
 use crate::import::old_group::cannot_import;
+use crate::settings::Settings;
 use raftlog_model::{Finding, GroupId, IndexRange, Severity};
 use raftlog_store_core::api::{Level, RedbSchema, Store, StoreError};
 use raftlog_store_core::codec::ValueCodec;

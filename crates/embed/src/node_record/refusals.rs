@@ -3,16 +3,16 @@
 
 use std::path::Path;
 
-use crate::Error;
-use crate::builder::Settings;
-use crate::import::files::Files;
-use crate::import::{upgrade_step, warn};
+use crate::error::{Error, warn};
+use crate::files::Files;
 use crate::neighbours::is_declared;
 use crate::node_record::groups_of;
+use crate::settings::Settings;
 use raftlog_fastlog::FastLog;
 use raftlog_store_core::app_files::{AppFiles, StateStore, continues_state, purged_up_to};
 use raftlog_store_core::formats::embedded::StoreKind;
 use raftlog_store_core::io::paths::{absolute, is_same_place};
+use raftlog_store_core::io::shell::quoted_path;
 use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::parent_of;
 
@@ -173,4 +173,14 @@ fn refuse_lost_state(settings: &Settings, engine: &FastLog, files: &AppFiles) ->
          That loses any keys that do not come from the log"
     );
     Err(Error::refused(declared, what))
+}
+
+/// The step that replaces the redb log at `old` with a placeholder, and keeps the FastLog `new`.
+pub(crate) fn upgrade_step(old: &Path, new: &Path) -> String {
+    format!(
+        "run `raftlog migrate {} {} --to fastlog --in-place`, with `--other-tables-to FILE` if the state \
+         machine is in the old log's file",
+        quoted_path(old),
+        quoted_path(new)
+    )
 }

@@ -3,10 +3,11 @@
 //! After a conversion, the numbers of a record may be only in FastLog's own fields. A running adapter for
 //! openraft needs each record *whole*: in its stable key, in the bytes that the program's types produce.
 
-use crate::keys::Key;
-use crate::open_group::Opening;
+use crate::error::Error;
+use crate::log::open_group::Opening;
+use crate::program::{Types, Value};
+use crate::records::keys::Key;
 use crate::records::{Records, key_of};
-use crate::{Error, Types, Value};
 use raftlog_model::{HardState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{GroupLayout, Record, with_lookup};

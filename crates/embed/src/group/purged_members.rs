@@ -3,40 +3,11 @@
 //! A purge stores the membership that it removes. If the log never had that entry, because of a conversion or
 //! a snapshot from the leader, only the state machine can supply the membership.
 
-use std::collections::BTreeSet;
-
-use crate::{Error, Group};
+use crate::error::Error;
+use crate::group::Group;
 use raftlog_fastlog::Batch;
-use raftlog_model::{EntryKind, IndexRange, LogIndex};
+use raftlog_model::{EntryKind, LogIndex};
 use raftlog_store_core::formats::embedded::PurgedMembership;
-
-/// Where a group may have membership entries. A purge reads no other entries.
-#[derive(Default)]
-pub(crate) struct MembershipPlaces {
-    /// The last index when the group was opened. Any entry up to it may be a membership entry.
-    pub(crate) inherited: Option<LogIndex>,
-    /// The indexes of the membership entries that were uncommitted then, or were appended since.
-    pub(crate) known: BTreeSet<LogIndex>,
-}
-
-impl MembershipPlaces {
-    /// The ranges up to `last` that may have membership entries, in ascending order. The log begins
-    /// at `first`.
-    fn ranges(&self, first: LogIndex, last: LogIndex) -> Vec<IndexRange> {
-        let mut ranges = Vec::new();
-        if let Some(end) = self.inherited
-            && let Some(inherited) = IndexRange::new(first, end.min(last))
-        {
-            ranges.push(inherited);
-        }
-        for &index in self.known.range(..=last) {
-            if Some(index) > self.inherited {
-                ranges.push(IndexRange::single(index));
-            }
-        }
-        ranges
-    }
-}
 
 #[doc(hidden)]
 impl Group {

@@ -1,7 +1,7 @@
 //! Checks the entries of a group that is being opened. A *row* is an entry as the program encodes it.
 
-use crate::Error;
-use crate::open_group::Opening;
+use crate::error::Error;
+use crate::log::open_group::Opening;
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::GroupLayout;
 

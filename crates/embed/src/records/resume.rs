@@ -15,9 +15,10 @@
 //! a new vote. The decision is also stored, as the [`RestartVote`], because a rollback must apply it too. A
 //! later start obeys a restart vote that withdraws the grant, but never takes a grant from it.
 
-use crate::builder::{Purpose, Settings};
+use crate::error::Error;
+use crate::program::{Types, Value};
 use crate::records::Records;
-use crate::{Error, Types, Value};
+use crate::settings::{Purpose, Settings};
 use raftlog_fastlog::{Batch, FastLog};
 use raftlog_model::LogState;
 use raftlog_store_core::formats::embedded::{

@@ -4,8 +4,9 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use crate::log::Log;
-use crate::{Adapter, Error, Persisting};
+use crate::error::Error;
+use crate::log::{Adapter, Log};
+use crate::persisting::Persisting;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Counters};
@@ -22,7 +23,7 @@ pub struct Groups<A> {
 
 impl<A> fmt::Debug for Groups<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Groups").field("path", &self.log.settings.path).finish_non_exhaustive()
+        f.debug_struct("Groups").field("path", &self.log.settings().path).finish_non_exhaustive()
     }
 }
 
@@ -34,7 +35,7 @@ impl<A> Clone for Groups<A> {
 
 impl<A: Adapter> Groups<A> {
     /// Refuses a log whose only group has no name, because the program would take it for a new node.
-    pub(crate) fn new(log: Arc<Log>) -> Result<Groups<A>, Error> {
+    pub(crate) fn new(log: Log) -> Result<Groups<A>, Error> {
         if let [(GroupId::Unnamed, number)] = log.engine().groups().as_slice() {
             let state = log.engine().state(*number);
             if state.as_ref().is_some_and(|state| stands_for_no_group(&GroupId::Unnamed, state)) {
@@ -53,8 +54,19 @@ impl<A: Adapter> Groups<A> {
             );
             return Err(log.groups_error("groups with names", &advice));
         }
-        log.mark_as_shared();
-        Ok(Groups { log, adapter: PhantomData })
+        log.shared.expect_many_groups();
+        Ok(Groups { log: Arc::new(log), adapter: PhantomData })
+    }
+
+    /// Does `work` for the group `name` where the adapter may wait for the disk.
+    fn run<T: Send + 'static>(
+        &self,
+        name: &str,
+        work: fn(&Log, &str) -> Result<T, Error>,
+    ) -> A::Outcome<T> {
+        let log = Arc::clone(&self.log);
+        let name = name.to_owned();
+        A::run(move || work(&log, &name))
     }
 
     /// The names of the groups, sorted.
@@ -68,11 +80,9 @@ impl<A: Adapter> Groups<A> {
     /// # Errors
     /// `Groups` if there is none with this name; `OtherCodec`.
     pub fn open(&self, name: &str) -> A::Outcome<A> {
-        let log = Arc::clone(&self.log);
-        let name = name.to_owned();
-        A::run(move || {
-            let number = log.number_of(&name)?;
-            log.open_group(&GroupId::named(&name), number).map(A::from)
+        self.run(name, |log, name| {
+            let number = log.number_of(name)?;
+            log.open_group(&GroupId::named(name), number).map(A::from)
         })
     }
 
@@ -82,13 +92,7 @@ impl<A: Adapter> Groups<A> {
     /// `Groups` if it exists, or if the log has a group without a name: that is the log of a program
     /// with a single group, which [`Builder::open`](crate::Builder::open) opens.
     pub fn create(&self, name: &str) -> A::Outcome<A> {
-        let log = Arc::clone(&self.log);
-        let name = name.to_owned();
-        A::run(move || {
-            let (group, creation) = log.submit_create(&id_of_new_group(&log, &name)?)?;
-            creation.wait()?;
-            Ok(A::from(group))
-        })
+        self.run(name, |log, name| log.create(&id_of_new_group(log, name)?).map(A::from))
     }
 
     /// Opens a group, or creates it if the log has none with this name. Use it where a replica may be new, as
@@ -101,16 +105,12 @@ impl<A: Adapter> Groups<A> {
     /// # Errors
     /// As [`Groups::open`] and [`Groups::create`].
     pub fn open_or_create(&self, name: &str) -> A::Outcome<A> {
-        let log = Arc::clone(&self.log);
-        let name = name.to_owned();
-        A::run(move || {
-            let id = GroupId::named(&name);
+        self.run(name, |log, name| {
+            let id = GroupId::named(name);
             if let Some(number) = log.engine().group(&id) {
                 return log.open_group(&id, number).map(A::from);
             }
-            let (group, creation) = log.submit_create(&id_of_new_group(&log, &name)?)?;
-            creation.wait()?;
-            Ok(A::from(group))
+            log.create(&id_of_new_group(log, name)?).map(A::from)
         })
     }
 
@@ -120,10 +120,8 @@ impl<A: Adapter> Groups<A> {
     /// # Errors
     /// As [`Groups::create`].
     pub fn submit_create(&self, name: &str) -> A::Outcome<(A, Persisting)> {
-        let log = Arc::clone(&self.log);
-        let name = name.to_owned();
-        A::run(move || {
-            let (group, creation) = log.submit_create(&id_of_new_group(&log, &name)?)?;
+        self.run(name, |log, name| {
+            let (group, creation) = log.submit_create(&id_of_new_group(log, name)?)?;
             Ok((A::from(group), creation))
         })
     }
@@ -149,9 +147,7 @@ impl<A: Adapter> Groups<A> {
     /// # Errors
     /// `Groups` if there is none with this name; `Log` if the write or the sync fails.
     pub fn remove(&self, name: &str) -> A::Outcome<()> {
-        let log = Arc::clone(&self.log);
-        let name = name.to_owned();
-        A::run(move || log.submit_remove(log.number_of(&name)?)?.wait())
+        self.run(name, |log, name| log.submit_remove(log.number_of(name)?)?.wait())
     }
 
     /// Like [`Groups::remove`], but does not wait for the disk, so that many groups can share a sync. The
@@ -160,9 +156,7 @@ impl<A: Adapter> Groups<A> {
     /// # Errors
     /// `Groups` if there is none with this name; `Log` if the log has failed.
     pub fn submit_remove(&self, name: &str) -> A::Outcome<Persisting> {
-        let log = Arc::clone(&self.log);
-        let name = name.to_owned();
-        A::run(move || log.submit_remove(log.number_of(&name)?))
+        self.run(name, |log, name| log.submit_remove(log.number_of(name)?))
     }
 
     /// Makes everything durable, and closes the log for all its groups. Dropping the last handle does
@@ -171,7 +165,7 @@ impl<A: Adapter> Groups<A> {
     /// # Errors
     /// If a write or the sync fails. The next start then recovers the log.
     pub fn close(self) -> A::Outcome<()> {
-        A::run(move || self.log.close())
+        A::run(move || self.log.shared.close())
     }
 
     /// Syncs, their time, entries, queue and segments of the log, for monitoring.
@@ -188,7 +182,7 @@ impl<A: Adapter> Groups<A> {
 
     /// The name of the group in [`Counters::needed_by`]. `None` if it has been removed.
     pub fn name_of(&self, group: GroupNo) -> Option<String> {
-        self.log.id_of(group)?.name().map(str::to_owned)
+        self.log.shared.id_of(group)?.name().map(str::to_owned)
     }
 
     /// The error of the last purge, which a thread of the log runs; `None` if it succeeded. Such an error

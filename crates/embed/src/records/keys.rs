@@ -9,20 +9,12 @@
 
 use std::path::Path;
 
-use crate::builder::Settings;
-use crate::{Error, Value};
+use crate::error::Error;
+use crate::program::Value;
+use crate::settings::{Declared, Settings};
 use raftlog_model::LogState;
 use raftlog_store_core::formats::embedded::{GroupLayout, KeyNote, Record};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
-
-/// A key that the program has named.
-#[derive(Clone)]
-pub(crate) struct Declared {
-    /// `None` if the name does not say which record it is.
-    pub(crate) record: Option<Record>,
-    pub(crate) name: String,
-    pub(crate) is_option: bool,
-}
 
 /// The record that a key called `name` holds: `name` is either a known name, or contains exactly one
 /// of the words that identify a record.

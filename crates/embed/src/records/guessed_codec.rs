@@ -4,8 +4,9 @@
 //! log. The first program that opens the group therefore replaces the guess with its own codec,
 //! provided that it can read every record and every entry.
 
-use crate::builder::Settings;
-use crate::{Error, Types};
+use crate::error::Error;
+use crate::program::Types;
+use crate::settings::Settings;
 use raftlog_fastlog::FastLog;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_model::{LogState, StableValue};

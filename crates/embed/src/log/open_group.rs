@@ -10,11 +10,10 @@ mod records;
 
 use std::path::Path;
 
-use crate::builder::Settings;
-use crate::import::own_store::note_imported_groups;
+use crate::error::Error;
 use crate::log::Log;
-use crate::records::{RecordKeys, Records};
-use crate::{Error, guessed_codec};
+use crate::records::{RecordKeys, Records, guessed_codec};
+use crate::settings::Settings;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::{Batch, FastLog, REDB_LAYOUT_KEY};
 use raftlog_model::{GroupId, IndexRange, LogState, StableValue};
@@ -22,22 +21,22 @@ use raftlog_store_core::formats::embedded::{GroupLayout, USE_IMPORT_FROM};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
 
 /// A group that has passed the checks.
-pub(crate) struct Checked {
-    pub(crate) records: Records,
+pub(super) struct Checked {
+    pub(super) records: Records,
     /// The state that the group has after `changes`.
-    pub(crate) state: LogState,
+    pub(super) state: LogState,
     /// Must be submitted before any other batch of the group. It needs no sync, because the log keeps its
     /// order: the batch is durable before anything that the node does with the group.
-    pub(crate) changes: Batch,
+    pub(super) changes: Batch,
 }
 
 /// Checks a group of `log`. If the log does not have the group, the changes create it.
-pub(crate) fn check(log: &Log, id: &GroupId, number: GroupNo) -> Result<Checked, Error> {
+pub(super) fn check(log: &Log, id: &GroupId, number: GroupNo) -> Result<Checked, Error> {
     let mut group = Opening::read_stored_state(log, number)?;
     // Whether the group is opaque is recorded at its first check, which is usually the first start.
     let is_first_check = group.layout()?.is_opaque().is_none();
     let records = group.check_with_program_types(is_first_check)?;
-    if let Some(rule) = log.resume_rule(&records) {
+    if let Some(rule) = log.shared.resume_rule(&records) {
         rule.open(&mut group.state, !is_first_check)?;
     }
     let changes = group.changes(id)?;
@@ -66,11 +65,11 @@ struct Opening<'l> {
 impl<'l> Opening<'l> {
     /// The first step. It also gives the state the program's codec, and the facts about the node.
     fn read_stored_state(log: &'l Log, number: GroupNo) -> Result<Opening<'l>, Error> {
-        let settings = &log.settings;
+        let settings = log.settings();
         let engine = log.engine();
         let existing = engine.state(number);
         let is_new = existing.is_none();
-        let mut stored = existing.unwrap_or_else(|| log.new_group().clone());
+        let mut stored = existing.unwrap_or_else(|| log.new_group.clone());
         // The checks must not take the layout file for one of the program's records.
         let stored_layout_file = stored.stable.remove(REDB_LAYOUT_KEY);
 
@@ -87,16 +86,19 @@ impl<'l> Opening<'l> {
             || settings.program.layout(&settings.path, &state)?.may_lack_records(&state);
 
         if stored.schema.is_none() {
-            state.schema.clone_from(&log.new_group().schema);
-            state.note = log.new_group().note.clone();
+            state.schema.clone_from(&log.new_group.schema);
+            state.note = log.new_group.note.clone();
         }
         if let Some(siblings) = &log.siblings {
             siblings.complete(&mut state);
         }
-        if let Some(node_record) = log.node_record() {
+        if let Some(node_record) = log.node_record.get() {
             node_record.write(&mut state);
         }
-        note_imported_groups(settings, &mut state);
+        if let Some(count) = settings.imported_groups {
+            // With this number, an export can tell whether a group was removed after the import.
+            GroupLayout::set_imported_groups(&mut state, count);
+        }
         Ok(Opening {
             settings,
             engine,

@@ -1,8 +1,8 @@
 //! Notices that a record of a redb log was overlooked, because it is under a key that raftlog does
 //! not know. A node that started without its vote could vote twice in one term.
 
-use crate::builder::Settings;
-use crate::keys::{record_in, word};
+use crate::records::keys::{record_in, word};
+use crate::settings::Settings;
 use raftlog_model::{LogIndex, LogState};
 use raftlog_store_core::formats::embedded::Record;
 use raftlog_store_core::formats::redb::other_tables::other_keys;

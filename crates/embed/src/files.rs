@@ -1,10 +1,10 @@
-//! The file operations of an import and an export. Every rename and removal is durable when it returns.
+//! The file operations of a start, an import and an export. Every rename and removal is durable when it returns.
 
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use crate::Error;
+use crate::error::Error;
 use raftlog_fastlog::format::ANCHOR_FILE;
 use raftlog_model::IoError;
 use raftlog_store_core::api::StoreError;
@@ -65,7 +65,7 @@ fn stays_inside(link_target: &Path) -> bool {
     link_target.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
-pub(super) fn copy_bytes(from: &dyn VfsFile, to: &dyn VfsFile) -> io::Result<()> {
+pub(crate) fn copy_bytes(from: &dyn VfsFile, to: &dyn VfsFile) -> io::Result<()> {
     let mut bytes = vec![0; COPIED_AT_ONCE_BYTES];
     let mut at = 0;
     loop {
@@ -295,7 +295,7 @@ impl Files<'_> {
     }
 
     /// Creates or replaces the file `path` in one step.
-    pub(super) fn replace(
+    pub(crate) fn replace(
         self,
         path: &Path,
         write: impl FnOnce(&dyn VfsFile) -> io::Result<()>,
