@@ -34,14 +34,9 @@ impl Destination<'_> {
         Destination { log, other_tables: None, place: log }
     }
 
-    /// Puts the final paths into a `plan` that names the paths at which the files are written.
-    fn name_in(self, plan: &mut Plan, job: &Job) {
+    /// Puts the final path into a `plan` that names the path at which the log is written.
+    fn name_in(self, plan: &mut Plan) {
         plan.target = self.place.to_string_lossy().into_owned();
-        if let Some((written, file)) = self.other_tables.zip(job.other_tables_to.as_ref()) {
-            for note in &mut plan.notes {
-                *note = note.replace(&*written.to_string_lossy(), &file.to_string_lossy());
-            }
-        }
     }
 }
 
@@ -165,7 +160,7 @@ impl Copying<'_> {
         let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(mut outcome) = outcome {
             let plan = &mut outcome.migration.plan;
-            self.destination.name_in(plan, self.job);
+            self.destination.name_in(plan);
             table_names::add_lost(plan, session.fs.as_ref(), opened);
             let keep_own = other_tables::hint_to_keep_own(&context, self.original, self.job, plan);
             if let Some(step) = keep_own.filter(|_| failure.kind == Kind::Loss) {
@@ -201,7 +196,7 @@ impl Copying<'_> {
         table_names::add_lost(plan, fs, opened);
         let earlier_notes = plan.notes.len();
         table_names::add_written(plan, fs, self.request.to, sink, self.destination.log);
-        self.destination.name_in(plan, self.job);
+        self.destination.name_in(plan);
         let plan = plan.clone();
 
         let mut usual = UsualNotes::default();

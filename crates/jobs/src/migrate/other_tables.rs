@@ -160,7 +160,10 @@ fn split(
     let key_names = names_of_other_keys(source.store)?;
     let log = log_only(source.store)?;
     let task = Task { source: Source { store: &log, ..source }, ..task };
-    convert(task, target, Some(&Sharing::Split { split, file, key_count, key_names }), observer)
+    let destined = task.destined.and_then(|destined| destined.state.as_deref());
+    let final_path = destined.unwrap_or(file.path()).to_owned();
+    let sharing = Sharing::Split { split, file, final_path, key_count, key_names };
+    convert(task, target, Some(&sharing), observer)
 }
 
 /// Writes the log, and the other tables of the `file` at `path`, into `target`.
@@ -197,6 +200,8 @@ pub(super) enum Sharing {
     Split {
         split: Split,
         file: Target,
+        /// Where `file` will be. A change in place writes it into a work directory first.
+        final_path: PathBuf,
         /// How many keys of the state machine move from the tables of the log to `file`.
         key_count: u64,
         /// The names of the first of those keys.
@@ -230,8 +235,8 @@ impl Sharing {
                 );
                 (note, 0)
             }
-            Sharing::Split { split, file, key_count, key_names } => {
-                let path = file.path().display();
+            Sharing::Split { split, file, final_path, key_count, key_names } => {
+                let path = final_path.display();
                 let mut contents = describe(&split.tables(), *key_count);
                 if !key_names.is_empty() {
                     contents += &format!(" ({})", key_names.join(", "));
