@@ -1,9 +1,14 @@
 //! Gives the members of a cluster new addresses or ids.
+//!
+//! One address for a single node without a majority makes that node the only member. Otherwise all
+//! members stay: an address with a known id moves that member, and new ids are accepted only as a whole
+//! list. No two members may share an address, and a node whose files fix its id must keep that id.
 
 use crate::compare::nodes::{Comparison, GroupVerdict, NodeView};
-use crate::compare::recover::{Refusal, one_history};
+use crate::compare::recover::{Refusal, one_history, recorded_id};
 use crate::model::{Code, Server, Suffrage};
-use crate::node::{Evidence, NodeState};
+use crate::node::NodeState;
+use crate::store::Owner;
 use crate::store::servers::{Recovers, is_uuid};
 
 const DOUBTS_ABOUT_MEMBERS: [Code; 2] = [Code::DOUBTFUL_MEMBERS, Code::MEMBER_LISTS_DIFFER];
@@ -14,8 +19,8 @@ pub type Address = (String, String);
 impl Comparison {
     /// A recovery would give every node the state of one, and the logs do not show which is right.
     pub(crate) fn refuse_different_states(&self) -> Result<(), Refusal> {
-        let Some(finding) = self.outcome.findings.iter().find(|it| it.code == Code::STATES_DIFFER)
-        else {
+        let mut findings = self.outcome.findings.iter();
+        let Some(finding) = findings.find(|finding| finding.code == Code::STATES_DIFFER) else {
             return Ok(());
         };
         let paths: Vec<&str> =
@@ -33,7 +38,7 @@ impl Comparison {
         let verdict = one_history(cluster)?;
         self.refuse_different_states()?;
         self.refuse_separate_quorums()?;
-        // An address that does not fit is what this mends.
+        // Doubts about the members are no obstacle, because the new addresses replace them.
         let mut obstacles = self.obstacles.iter();
         let obstacle = obstacles.find(|(_, finding)| !DOUBTS_ABOUT_MEMBERS.contains(&finding.code));
         if let Some(((path, _), obstacle)) = obstacle {
@@ -53,10 +58,7 @@ impl Comparison {
                  command, and let it rejoin the cluster",
                 conflict.index
             );
-            return Err(Refusal::Doubtful {
-                path: other.map(|it| it.path.clone()).unwrap_or_default(),
-                why,
-            });
+            return Err(Refusal::doubtful(other.map_or("", |side| &side.path), why));
         }
         Ok((verdict, best))
     }
@@ -82,8 +84,6 @@ pub enum Error {
 /// The members from now on, beginning with the `given` nodes in their order, as far as their ids are
 /// known. The first of them was read as `node`, and the operator may have called it `member`.
 ///
-/// One address for a node without a majority makes that node the only member. Otherwise all members stay.
-///
 /// # Errors
 /// See [`Error`](enum@Error).
 pub fn new_members(
@@ -93,95 +93,117 @@ pub fn new_members(
     member: Option<&str>,
     addresses: &[Address],
 ) -> Result<Vec<Server>, Error> {
-    let members = moved_members(verdict, given, node, member, addresses)?;
-    for (at, one) in members.iter().enumerate() {
-        if let Some(other) = members.iter().take(at).find(|it| it.address == one.address) {
-            let ids = [other.id.clone(), one.id.clone()];
-            return Err(Error::Shared { ids, address: one.address.clone() });
+    let view = given.first().ok_or(Refusal::NoLog)?;
+    let server = movable_server(view, node)?;
+    let Some(membership) = node.log(&view.group).and_then(|log| log.membership.as_ref()) else {
+        let why = "no log or snapshot records the members of the cluster";
+        return Err(Refusal::doubtful(&view.path, why).into());
+    };
+    let old = &membership.servers;
+    let new_id = addresses.iter().map(|(id, _)| id).find(|id| !has_id(old, id));
+    let id_file = server.members.id_file;
+    let needs_uuid = id_file.is_some_and(|file| file.needs_uuid);
+    let is_alone = given.len() == 1 && (old.len() == 1 || verdict.given < verdict.majority);
+    let becomes_only_member = is_alone && addresses.len() == 1;
+    if let Some(id) = new_id {
+        // Only a whole list shows which members the new ids replace.
+        let replaces_all = becomes_only_member || addresses.len() == old.len();
+        if !replaces_all || (needs_uuid && !is_uuid(id)) {
+            return Err(Refusal::NoSuchMember { member: id.clone(), members: ids_of(old) }.into());
         }
     }
-    Ok(members)
-}
 
-fn moved_members(
-    verdict: &GroupVerdict,
-    given: &[&NodeView],
-    node: &NodeState,
-    member: Option<&str>,
-    addresses: &[Address],
-) -> Result<Vec<Server>, Refusal> {
-    let view = given.first().ok_or(Refusal::NoLog)?;
-    let doubtful = |why: &str| Refusal::Doubtful { path: view.path.clone(), why: why.to_owned() };
-    let server = node.server.ok_or(Refusal::UnknownProgram)?;
-    if let Some(way) = server.operation.new_address {
-        return Err(doubtful(way));
+    if is_alone && let [only] = addresses {
+        let only = voter(only);
+        // The node may take a new id, unless the operator has said which id it has.
+        let may_change_id = member.is_none()
+            && new_id.is_some()
+            && id_file.is_none_or(|file| file.can_be_configured);
+        if let Some(own_id) = member.or(recorded_id(node)).or(view.member.as_deref())
+            && own_id != only.id
+            && !may_change_id
+        {
+            return Err(other_member(view, own_id, old));
+        }
+        return Ok(vec![only]);
     }
-    if server.operation.recovers != Recovers::BySteps {
-        return Err(if server.is_known {
-            doubtful("raftlog does not know how to change the address of this kind of server")
-        } else {
-            Refusal::UnknownProgram
-        });
-    }
-    let old = node.log(&view.group).and_then(|log| log.membership.as_ref());
-    let old = &old
-        .ok_or_else(|| doubtful("no log or snapshot records the members of the cluster"))?
-        .servers;
-    let ids = || old.iter().map(|it| it.id.clone()).collect();
-    let voter = |(id, address): &Address| Server {
-        id: id.clone(),
-        address: address.clone(),
-        suffrage: Suffrage::Voter,
-    };
-    let new_id = addresses.iter().map(|it| &it.0).find(|id| old.iter().all(|it| it.id != **id));
-    let needs_uuid = server.members.id_file.is_some_and(|file| file.needs_uuid);
-    if let Some(id) = new_id.filter(|id| needs_uuid && !is_uuid(id)) {
-        return Err(Refusal::NoSuchMember { member: id.clone(), members: ids() });
-    }
-    let by_files =
-        node.identity.as_ref().filter(|it| it.evidence == Evidence::Files).map(|it| it.id.as_str());
-    let own = member.or(by_files).or(view.member.as_deref());
-    let is_alone = given.len() == 1 && (old.len() == 1 || verdict.given < verdict.majority);
-    if let ([only], true) = (addresses, is_alone) {
-        let can_rename =
-            new_id.is_some() && server.members.id_file.is_none_or(|file| file.can_be_configured);
-        return match own.filter(|own| *own != only.0 && (member.is_some() || !can_rename)) {
-            Some(id) => Err(Refusal::OtherMember {
-                path: view.path.clone(),
-                id: id.to_owned(),
-                members: ids(),
-            }),
-            None => Ok(vec![voter(only)]),
-        };
-    }
-    let moved = |server: &Server| {
-        let address =
-            addresses.iter().find(|(id, _)| *id == server.id).map_or(&server.address, |it| &it.1);
-        Server { address: address.clone(), ..server.clone() }
-    };
-    let mut members: Vec<Server> = match new_id {
-        None => old.iter().map(moved).collect(),
-        // Only a whole list shows which members the new ids replace.
-        Some(_) if addresses.len() == old.len() => addresses.iter().map(voter).collect(),
-        Some(id) => return Err(Refusal::NoSuchMember { member: id.clone(), members: ids() }),
+
+    let mut members: Vec<Server> = if new_id.is_some() {
+        addresses.iter().map(voter).collect()
+    } else {
+        old.iter().map(|member| moved(member, addresses)).collect()
     };
     // A node whose files give it an id that the new list lacks would never vote.
-    let has_fixed_id =
-        |view: &&&NodeView| needs_uuid || (new_id.is_none() && view.no_member_since.is_some());
-    for view in given.iter().filter(has_fixed_id) {
-        if let Some(id) = view.member.clone().filter(|id| members.iter().all(|it| it.id != *id)) {
-            let members = members.into_iter().map(|it| it.id).collect();
-            return Err(Refusal::OtherMember { path: view.path.clone(), id, members });
+    for view in given {
+        let has_fixed_id = needs_uuid || (new_id.is_none() && view.no_member_since.is_some());
+        if has_fixed_id
+            && let Some(id) = &view.member
+            && !has_id(&members, id)
+        {
+            return Err(other_member(view, id, &members));
         }
     }
     let position =
-        |server: &Server| given.iter().position(|it| it.member.as_ref() == Some(&server.id));
-    members.sort_by_key(|server| position(server).unwrap_or(usize::MAX));
+        |member: &Server| given.iter().position(|view| view.member.as_ref() == Some(&member.id));
+    members.sort_by_key(|member| position(member).unwrap_or(usize::MAX));
     // dqlite's steps pair each directory with a member.
     if server.files.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
-        return Err(doubtful(
-            "each node must keep its id, and that id must be recorded in the node's files",
-        ));
+        let why = "each node must keep its id, and that id must be recorded in the node's files";
+        return Err(Refusal::doubtful(&view.path, why).into());
     }
+    refuse_shared_address(&members)?;
     Ok(members)
+}
+
+/// The server of `node`, if raftlog knows how to change its addresses.
+fn movable_server(view: &NodeView, node: &NodeState) -> Result<Owner, Refusal> {
+    let server = node.server.ok_or(Refusal::UnknownProgram)?;
+    if let Some(way) = server.operation.new_address {
+        return Err(Refusal::doubtful(&view.path, way));
+    }
+    if server.operation.recovers == Recovers::BySteps {
+        return Ok(server);
+    }
+    if !server.is_known {
+        return Err(Refusal::UnknownProgram);
+    }
+    let why = "raftlog does not know how to change the address of this kind of server";
+    Err(Refusal::doubtful(&view.path, why))
+}
+
+fn refuse_shared_address(members: &[Server]) -> Result<(), Error> {
+    for (at, member) in members.iter().enumerate() {
+        if let Some(earlier) = members.iter().take(at).find(|other| other.address == member.address)
+        {
+            let ids = [earlier.id.clone(), member.id.clone()];
+            return Err(Error::Shared { ids, address: member.address.clone() });
+        }
+    }
+    Ok(())
+}
+
+/// The refusal of a node whose `id` does not fit the `members`.
+fn other_member(view: &NodeView, id: &str, members: &[Server]) -> Error {
+    Refusal::OtherMember { path: view.path.clone(), id: id.to_owned(), members: ids_of(members) }
+        .into()
+}
+
+fn voter((id, address): &Address) -> Server {
+    Server { id: id.clone(), address: address.clone(), suffrage: Suffrage::Voter }
+}
+
+/// `member` with its new address, if it has one.
+fn moved(member: &Server, addresses: &[Address]) -> Server {
+    match addresses.iter().find(|(id, _)| *id == member.id) {
+        Some((_, address)) => Server { address: address.clone(), ..member.clone() },
+        None => member.clone(),
+    }
+}
+
+fn has_id(members: &[Server], id: &str) -> bool {
+    members.iter().any(|member| member.id == id)
+}
+
+fn ids_of(members: &[Server]) -> Vec<String> {
+    members.iter().map(|member| member.id.clone()).collect()
 }

@@ -66,7 +66,7 @@ impl Grouping {
             return None;
         }
         let mut patterns = BTreeSet::from_iter(lone_tables.into_iter().map(RedbPlace::pattern_of));
-        patterns.pop_first().flatten().filter(|_| patterns.is_empty())
+        if patterns.len() == 1 { patterns.pop_first()? } else { None }
     }
 
     fn lone_table(&self) -> Option<&str> {

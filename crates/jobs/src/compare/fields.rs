@@ -44,14 +44,16 @@ impl ComparedFields {
         for name in ignored {
             fields.ignore(name)?;
         }
-        let (a, b) = (&a.holds, &b.holds);
+        let a = &a.holds;
+        let b = &b.holds;
         let mut drop_unless = |is_in_both: bool, name: &'static str, field: &mut bool| {
             if !is_in_both {
                 *field = false;
                 fields.not_comparable.push(name);
             }
         };
-        let (entry, state) = (&mut fields.entry, &mut fields.state);
+        let entry = &mut fields.entry;
+        let state = &mut fields.state;
         drop_unless(a.terms && b.terms, "term", &mut entry.term);
         drop_unless(a.extensions && b.extensions, "extensions", &mut entry.extensions);
         drop_unless(a.appended_at && b.appended_at, "appended-at", &mut entry.appended_at);

@@ -10,7 +10,8 @@ use crate::compare::side_by_side::read_side_by_side;
 use crate::compare::{Error, FirstDifference, GroupDifference};
 use crate::event::{Meter, Observer};
 use crate::model::{
-    AppendTime, EntryRef, Field, Findings, GroupId, IndexRange, LogIndex, LogState, StateDifference,
+    AppendTime, EntryRef, Field, Findings, GroupId, IndexRange, LogIndex, LogState, Selection,
+    StateDifference,
 };
 use crate::store::ahead::Ahead;
 use crate::store::{Store, StoreError};
@@ -18,6 +19,8 @@ use crate::store::{Store, StoreError};
 /// One of the stores, and the damage that was found in it.
 pub(super) struct Side<'s> {
     pub(super) store: &'s dyn Store,
+    /// The FastLog itself, if `store` shows what its rollback would write.
+    rolled_back: Option<&'s dyn Store>,
     pub(super) findings: Findings,
     /// Whether a part of the store could not be read. If so, the stores are never reported as
     /// identical.
@@ -28,26 +31,86 @@ pub(super) struct Side<'s> {
     groups: Option<BTreeSet<GroupId>>,
 }
 
-/// The state of a group in one store; `None` if the store does not have the group.
-pub(super) struct GroupState(pub(super) Option<LogState>);
+/// The state of a group in each of the two stores; `None` if a store does not have the group.
+pub(super) type GroupStates = [Option<LogState>; 2];
 
-impl GroupState {
-    pub(super) fn last_index(&self) -> Option<LogIndex> {
-        Some(self.0.as_ref()?.bounds?.last())
+/// One group of both stores.
+pub(super) struct GroupPair {
+    group: GroupId,
+    states: GroupStates,
+    /// The indexes to compare. If there are none, only the states are compared.
+    range: Option<IndexRange>,
+}
+
+impl GroupPair {
+    pub(super) fn new(group: GroupId, states: GroupStates, selection: Selection) -> GroupPair {
+        let highest = bounds_of(&states).map(|bounds| bounds.last().0).max();
+        let selected = selection.resolve(highest);
+        let range =
+            selected.and_then(|(first, last)| IndexRange::new(LogIndex(first), LogIndex(last)));
+        GroupPair { group, states, range }
     }
 
-    /// Number of indexes in `range` that are within the log's bounds.
-    pub(super) fn indexes_in(&self, range: IndexRange) -> u64 {
-        let bounds = self.0.as_ref().and_then(|state| state.bounds);
-        bounds.and_then(|bounds| bounds.intersection(range)).map_or(0, IndexRange::count)
+    /// The number of compared entries in the store that has more of them.
+    pub(super) fn entry_count(&self) -> u64 {
+        let compared =
+            bounds_of(&self.states).filter_map(|bounds| bounds.intersection(self.range?));
+        compared.map(IndexRange::count).max().unwrap_or(0)
     }
+}
+
+fn bounds_of(states: &GroupStates) -> impl Iterator<Item = IndexRange> {
+    states.iter().flatten().filter_map(|state| state.bounds)
 }
 
 impl<'s> Side<'s> {
     pub(super) fn new(store: &'s dyn Store) -> Side<'s> {
         let mut findings = Findings::default();
         findings.extend(store.opening_findings());
-        Side { store, findings, unreadable: false, ignores_group_name: false, groups: None }
+        Side {
+            store,
+            rolled_back: None,
+            findings,
+            unreadable: false,
+            ignores_group_name: false,
+            groups: None,
+        }
+    }
+
+    /// Reads `store` through the view of its `rollback`, if there is one.
+    pub(super) fn as_rolled_back(
+        store: &'s dyn Store,
+        rollback: Option<&'s impl Store>,
+    ) -> Side<'s> {
+        let Some(view) = rollback else { return Side::new(store) };
+        Side { rolled_back: Some(store), ..Side::new(view) }
+    }
+
+    /// The store as it is on the disk.
+    pub(super) fn stored(&self) -> &'s dyn Store {
+        self.rolled_back.unwrap_or(self.store)
+    }
+
+    /// A rollback writes no purge mark if the application derives it from a key of its state machine.
+    /// If the `other` store has a mark, this puts the FastLog's own mark back into `state`.
+    pub(super) fn restore_purge_mark(
+        &self,
+        group: &GroupId,
+        state: &mut LogState,
+        other: &LogState,
+    ) -> Result<(), StoreError> {
+        if let Some(fastlog) = self.rolled_back
+            && state.compacted.is_none()
+            && other.compacted.is_some()
+        {
+            match fastlog.state(self.own_name(group)) {
+                Ok(own) => state.compacted = own.compacted,
+                // The first read has reported the damage.
+                Err(StoreError::Fault(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// If the store holds a single unnamed log, lets that log match a group of any name. This is
@@ -58,24 +121,24 @@ impl<'s> Side<'s> {
     }
 
     /// The name of `group` in this store.
-    pub(super) fn own_name<'g>(&self, group: &'g GroupId) -> &'g GroupId {
+    fn own_name<'g>(&self, group: &'g GroupId) -> &'g GroupId {
         if self.ignores_group_name { &GroupId::Unnamed } else { group }
     }
 
-    pub(super) fn state(&mut self, group: &GroupId) -> Result<GroupState, Error> {
+    pub(super) fn state(&mut self, group: &GroupId) -> Result<Option<LogState>, Error> {
         let group = self.own_name(group);
         let groups = match &mut self.groups {
             Some(groups) => groups,
             none => none.insert(self.store.groups()?.into_iter().collect()),
         };
         if !groups.contains(group) {
-            return Ok(GroupState(None));
+            return Ok(None);
         }
         match self.store.state(group) {
-            Ok(state) => Ok(GroupState(Some(state))),
+            Ok(state) => Ok(Some(state)),
             Err(error) => {
                 self.add_damage(error)?;
-                Ok(GroupState(Some(LogState::default())))
+                Ok(Some(LogState::default()))
             }
         }
     }
@@ -125,26 +188,24 @@ pub(super) struct Differ<'c> {
 }
 
 impl Differ<'_> {
-    /// Compares `group`. Without a range, only its state is compared.
     pub(super) fn compare_group(
         &mut self,
         sides: &mut [Side<'_>; 2],
-        group: &GroupId,
-        (state_a, state_b): &(GroupState, GroupState),
-        range: Option<IndexRange>,
+        pair: &GroupPair,
         meter: &mut Meter,
         observer: &mut dyn Observer,
     ) -> Result<GroupDifference, Error> {
+        let GroupPair { group, states, range } = pair;
         let mut counts = GroupDifference {
             group: group.clone(),
-            state_equal: self.compare_states(group, state_a, state_b),
+            state_equal: self.compare_states(group, states),
             ..GroupDifference::default()
         };
-        let Some(range) = range else { return Ok(counts) };
+        let Some(range) = *range else { return Ok(counts) };
         std::thread::scope(|scope| {
             let mut logs = [Ahead::default(), Ahead::default()];
-            for ((side, state), log) in sides.iter_mut().zip([state_a, state_b]).zip(&mut logs) {
-                if state.0.is_some() {
+            for ((side, state), log) in sides.iter_mut().zip(states).zip(&mut logs) {
+                if state.is_some() {
                     *log = side.log(scope, group, range)?;
                 }
             }
@@ -195,14 +256,9 @@ impl Differ<'_> {
     }
 
     /// Whether the compared parts of both states are equal. Keeps the first difference.
-    fn compare_states(
-        &mut self,
-        group: &GroupId,
-        state_a: &GroupState,
-        state_b: &GroupState,
-    ) -> bool {
-        let difference = match (&state_a.0, &state_b.0) {
-            (Some(a), Some(b)) => {
+    fn compare_states(&mut self, group: &GroupId, states: &GroupStates) -> bool {
+        let difference = match states {
+            [Some(a), Some(b)] => {
                 let all = a.differences(b, &self.fields.state);
                 let mut first =
                     all.into_iter().find(|difference| self.fields.is_compared(difference));
@@ -216,8 +272,9 @@ impl Differ<'_> {
                 }
                 first
             }
-            (a, b) if self.fields.ignores_presence() || (a.is_none() && b.is_none()) => None,
-            (a, b) => Some(StateDifference {
+            [None, None] => None,
+            _ if self.fields.ignores_presence() => None,
+            [a, b] => Some(StateDifference {
                 field: Field::Presence,
                 key: None,
                 a: a.is_some().then(|| "the group".to_owned()),

@@ -2,6 +2,17 @@
 //! ([`diff`]), or the nodes of a cluster, which have to agree only as far as Raft demands
 //! ([`nodes`]).
 //!
+//! [`diff`] calls two stores identical if nothing in them is unreadable, and every compared field of
+//! every group is equal. Three rules decide what is compared:
+//!
+//! 1. A FastLog is compared with a redb log in the form that its rollback would write.
+//! 2. A field is compared only if both formats hold it and both stores know it. The keys of a state
+//!    machine are left out if one of the logs is stored apart from them. The result lists all of these.
+//! 3. Groups are matched by name, except that a single unnamed log matches a single group of any name.
+//!
+//! [`summary`] lets a file stand for a node on another machine. The recovery of a cluster is planned
+//! from the comparison of its nodes.
+//!
 //! This example compares a BoltDB log with the same log in redb:
 //!
 //! ```
@@ -51,9 +62,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::compare::fields::ComparedFields;
-use crate::compare::group::{Differ, GroupState, Side};
+use crate::compare::group::{Differ, GroupPair, GroupStates, Side};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::model::{Findings, GroupId, IndexRange, LogIndex, Selection};
+use crate::model::{Findings, GroupId, LogIndex, Selection};
 use crate::store::embedded::Rollback;
 use crate::store::redb::{has_known_terms, has_unknown_vote};
 use crate::store::{Store, StoreError};
@@ -194,77 +205,91 @@ pub fn diff(
     options: &Options,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
-    let stored = [a, b];
-    let (rollback_a, rollback_b) = (Rollback::beside(a, b)?, Rollback::beside(b, a)?);
-    let a = rollback_a.as_ref().map_or(a, |view| view);
-    let b = rollback_b.as_ref().map_or(b, |view| view);
-    let mut fields = ComparedFields::new(a.profile(), b.profile(), &options.ignore)?;
+    let rollback_a = Rollback::beside(a, b)?;
+    let rollback_b = Rollback::beside(b, a)?;
+    let mut a = Side::as_rolled_back(a, rollback_a.as_ref());
+    let mut b = Side::as_rolled_back(b, rollback_b.as_ref());
+    let mut fields = ComparedFields::new(a.store.profile(), b.store.profile(), &options.ignore)?;
     fields.shows_values = options.shows_values;
-    let has_terms = stored.into_iter().all(has_known_terms);
-    if !has_terms {
+    if !has_known_terms(a.stored()) || !has_known_terms(b.stored()) {
         fields.leave_out_terms();
     }
-    let (mut side_a, mut side_b) = (Side::new(a), Side::new(b));
-    let (mut present, groups_b) = (a.groups()?, b.groups()?);
-    let has_one_each = present.len() == 1 && groups_b.len() == 1;
-    present.extend(groups_b);
-    let mut groups = chosen_groups(present, options.group.as_ref())?;
+
+    // All states are read first, because an unknown vote in one group changes the compared fields, and
+    // because the progress needs the number of entries.
+    let groups = match_groups(&mut a, &mut b, options.group.as_ref())?;
+    let is_state_in_one_only = state_machine::is_in_one_only(a.store, b.store);
+    let mut left_out_keys = BTreeSet::new();
+    let mut pairs = Vec::new();
+    for group in groups {
+        let mut states = read_states(&mut a, &mut b, &group, &mut fields)?;
+        state_machine::leave_out(&mut states, is_state_in_one_only, &mut left_out_keys);
+        pairs.push(GroupPair::new(group, states, options.index));
+    }
+
+    let entry_count = pairs.iter().map(GroupPair::entry_count).fold(0, u64::saturating_add);
+    let mut meter = Meter::start(Phase::Comparing, None, Some(EntryCount(entry_count)), observer)?;
+    let mut sides = [a, b];
+    let mut differ = Differ { fields: &fields, first_difference: None };
+    let mut differences = Vec::new();
+    for pair in &pairs {
+        differences.push(differ.compare_group(&mut sides, pair, &mut meter, observer)?);
+    }
+    meter.finish(observer)?;
+
+    let first_difference = differ.first_difference;
+    let [a, b] = sides;
+    let is_readable = !a.unreadable && !b.unreadable;
+    let difference = Difference {
+        // Each difference in a compared field is the first one, or follows it.
+        identical: is_readable && first_difference.is_none(),
+        first_difference,
+        groups: differences,
+        not_comparable: fields.not_comparable().into_iter().chain(left_out_keys).collect(),
+        ignored: options.ignore.clone(),
+    };
+    Ok(Outcome { difference, findings_a: a.findings, findings_b: b.findings })
+}
+
+/// The groups to compare. Lets a single unnamed log stand for the only one of them.
+fn match_groups(
+    a: &mut Side<'_>,
+    b: &mut Side<'_>,
+    chosen: Option<&GroupId>,
+) -> Result<Vec<GroupId>, Error> {
+    let mut present = a.store.groups()?;
+    let groups_of_b = b.store.groups()?;
+    let has_one_each = present.len() == 1 && groups_of_b.len() == 1;
+    present.extend(groups_of_b);
+    let mut groups = chosen_groups(present, chosen)?;
     // If each store has a single log, the two logs are compared with each other, even if only one
     // of them has a name. In that case, drop the unnamed group, which sorts first.
     if has_one_each && groups.len() == 2 && groups.contains(&GroupId::Unnamed) {
         groups.remove(0);
     }
     if groups.len() == 1 {
-        side_a.ignore_group_name()?;
-        side_b.ignore_group_name()?;
+        a.ignore_group_name()?;
+        b.ignore_group_name()?;
     }
-    let (mut entries_total, mut parts) = (0u64, Vec::new());
-    let (is_in_one_only, mut left_out) = (state_machine::is_in_one_only(a, b), BTreeSet::new());
-    for group in &groups {
-        let mut states = (side_a.state(group)?, side_b.state(group)?);
-        if let (GroupState(Some(state_a)), GroupState(Some(state_b))) = &mut states {
-            if rollback_a.is_some() {
-                state_machine::restore_mark(stored[0], side_a.own_name(group), state_a, state_b)?;
-            }
-            if rollback_b.is_some() {
-                state_machine::restore_mark(stored[1], side_b.own_name(group), state_b, state_a)?;
-            }
-            if has_unknown_vote(stored[0], state_a) || has_unknown_vote(stored[1], state_b) {
-                fields.leave_out_unknown(state_a, state_b);
-            }
+    Ok(groups)
+}
+
+/// Reads the state of `group` in both stores. Removes from `fields` what one of them does not know.
+fn read_states(
+    a: &mut Side<'_>,
+    b: &mut Side<'_>,
+    group: &GroupId,
+    fields: &mut ComparedFields,
+) -> Result<GroupStates, Error> {
+    let mut states = [a.state(group)?, b.state(group)?];
+    if let [Some(state_a), Some(state_b)] = &mut states {
+        a.restore_purge_mark(group, state_a, state_b)?;
+        b.restore_purge_mark(group, state_b, state_a)?;
+        if has_unknown_vote(a.stored(), state_a) || has_unknown_vote(b.stored(), state_b) {
+            fields.leave_out_unknown(state_a, state_b);
         }
-        state_machine::leave_out(&mut states, is_in_one_only, &mut left_out);
-        let range = selected_range(options.index, [states.0.last_index(), states.1.last_index()]);
-        let indexes = |state: &GroupState| range.map_or(0, |range| state.indexes_in(range));
-        entries_total = entries_total.saturating_add(indexes(&states.0).max(indexes(&states.1)));
-        parts.push((group, states, range));
     }
-    let mut meter =
-        Meter::start(Phase::Comparing, None, Some(EntryCount(entries_total)), observer)?;
-    let mut sides = [side_a, side_b];
-    let mut differ = Differ { fields: &fields, first_difference: None };
-    let mut differences = Vec::new();
-    for (group, states, range) in &parts {
-        differences
-            .push(differ.compare_group(&mut sides, group, states, *range, &mut meter, observer)?);
-    }
-    meter.finish(observer)?;
-    let first_difference = differ.first_difference;
-    let [side_a, side_b] = sides;
-    let is_readable = !side_a.unreadable && !side_b.unreadable;
-    let are_equal = differences.iter().all(|group| {
-        let has_same_indexes =
-            fields.ignores_presence() || (group.only_a == 0 && group.only_b == 0);
-        has_same_indexes && group.differing == 0 && group.state_equal
-    });
-    let difference = Difference {
-        identical: is_readable && are_equal && first_difference.is_none(),
-        first_difference,
-        groups: differences,
-        not_comparable: fields.not_comparable().into_iter().chain(left_out).collect(),
-        ignored: options.ignore.clone(),
-    };
-    Ok(Outcome { difference, findings_a: side_a.findings, findings_b: side_b.findings })
+    Ok(states)
 }
 
 /// The groups to compare: `group` if given, otherwise all groups in `present`.
@@ -279,14 +304,6 @@ fn chosen_groups(
         Some(group) if present.contains(group) => Ok(vec![group.clone()]),
         Some(group) => Err(Error::NoSuchGroup { group: group.clone(), present }),
     }
-}
-
-/// The selected indexes; `None` if the selection is empty. `last` holds the last index of each of
-/// the two logs.
-fn selected_range(selection: Selection, last: [Option<LogIndex>; 2]) -> Option<IndexRange> {
-    let highest = last.into_iter().flatten().max().map(|LogIndex(index)| index);
-    let (first, last) = selection.resolve(highest)?;
-    IndexRange::new(LogIndex(first), LogIndex(last))
 }
 
 #[cfg(test)]

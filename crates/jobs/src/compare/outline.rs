@@ -26,11 +26,13 @@ pub(super) struct Outline {
 /// The indexes between the two ends of a log at which it gets a digest. This is part of the format of
 /// a summary.
 pub(super) fn marks(bounds: IndexRange) -> BTreeSet<u64> {
-    let (first, end) = (bounds.first().0, bounds.last().0.saturating_add(1));
+    let first = bounds.first().0;
+    let end = bounds.last().0.saturating_add(1);
     // Each server of a new cluster may write its own entry 1.
     let mut marks = BTreeSet::from([first, 2, end]);
     for stride in std::iter::successors(Some(1u64), |stride| stride.checked_mul(4)) {
-        let (low, high) = (first.div_ceil(stride), end / stride);
+        let low = first.div_ceil(stride);
+        let high = end / stride;
         let at_end = high.saturating_sub(if stride == 1 { 256 } else { 40 })..=high;
         let multiples = (low..low.saturating_add(16)).chain(at_end);
         marks.extend(multiples.filter_map(|n| n.checked_mul(stride)));
@@ -61,7 +63,8 @@ impl<'m> Outliner<'m> {
     }
 
     pub fn add(&mut self, entry: &EntryRef<'_>) {
-        let (index, runs) = (entry.index, &mut self.outline.runs);
+        let index = entry.index;
+        let runs = &mut self.outline.runs;
         match runs.last_mut() {
             Some((range, _)) if index <= range.last() => return,
             Some((range, term)) if range.last().next() == Some(index) && *term == entry.term => {
@@ -130,17 +133,17 @@ impl Outline {
 
     /// The ranges in which both logs have entries, of the same term if `by_terms`.
     fn shared(&self, other: &Outline, by_terms: bool) -> Vec<IndexRange> {
-        let overlapping = |(range, term): &Run| {
-            let from = other.runs.partition_point(|(theirs, _)| theirs.last() < range.first());
-            let (range, term) = (*range, *term);
-            let runs = other
-                .runs
-                .iter()
-                .skip(from)
-                .map_while(move |(it, term)| Some((it.intersection(range)?, *term)));
-            runs.filter(move |(_, theirs)| !by_terms || *theirs == term).map(|(range, _)| range)
-        };
-        self.runs.iter().flat_map(overlapping).collect()
+        let mut shared = Vec::new();
+        for &(range, term) in &self.runs {
+            let earlier = other.runs.partition_point(|(theirs, _)| theirs.last() < range.first());
+            for (their_range, their_term) in other.runs.iter().skip(earlier) {
+                let Some(overlap) = their_range.intersection(range) else { break };
+                if !by_terms || *their_term == term {
+                    shared.push(overlap);
+                }
+            }
+        }
+        shared
     }
 
     /// Without `has_digests`, all shared entries are unknown.
@@ -149,9 +152,14 @@ impl Outline {
         let between =
             |from: u64, end: u64| IndexRange::new(LogIndex(from), LogIndex(end.checked_sub(1)?));
         for shared in self.shared(other, by_terms) {
-            let (mut from, end) = (shared.first().0, shared.last().0.saturating_add(1));
+            if !has_digests {
+                contents.unknown.push(shared);
+                continue;
+            }
+            let mut from = shared.first().0;
+            let end = shared.last().0.saturating_add(1);
             let mut before = None;
-            for (mark, own) in self.digests.range(from..=end).filter(|_| has_digests) {
+            for (mark, own) in self.digests.range(from..=end) {
                 let Some(gap) = other.digests.get(mark).map(|theirs| own.wrapping_sub(*theirs))
                 else {
                     continue;

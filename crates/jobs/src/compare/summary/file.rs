@@ -192,7 +192,8 @@ impl Summary {
         let codes = codes.iter().filter_map(|code| Code::parse(code));
         let is_partly_changed = codes.clone().any(|code| code == Code::UNFINISHED_CHANGE);
         let codes = codes.collect();
-        let harmless = file.starts_despite.drain(..).filter_map(|it| Code::parse(&it)).collect();
+        let harmless =
+            file.starts_despite.drain(..).filter_map(|code| Code::parse(&code)).collect();
         let resumable = file.resumable.take();
         let withdrawable = std::mem::take(&mut file.withdrawable);
         let restored_to = std::mem::take(&mut file.restored_to);

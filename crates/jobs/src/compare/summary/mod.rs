@@ -83,7 +83,8 @@ impl Traits {
     }
 
     pub fn of(store: &dyn Store) -> Traits {
-        let (holds, is_in_use) = (&store.profile().holds, store.is_in_use());
+        let holds = &store.profile().holds;
+        let is_in_use = store.is_in_use();
         Traits {
             format: store.format(),
             holds_terms: has_known_terms(store),
@@ -108,7 +109,9 @@ impl Likeness {
         const NAMES_MAX: usize = 20_000;
         let mut buffer = vec![0; 1 << 20];
         let mut bytes_of = |path: &Path| {
-            let (file, mut hash, mut at) = (fs.open(path, OpenMode::Read).ok()?, Xxh3::new(), 0);
+            let file = fs.open(path, OpenMode::Read).ok()?;
+            let mut hash = Xxh3::new();
+            let mut at = 0;
             while let read @ 1.. = file.read_at(at, &mut buffer).ok()? {
                 hash.update(buffer.get(..read)?);
                 at += read as u64;
@@ -164,10 +167,12 @@ impl Summary {
     ) -> Result<Summary, Error> {
         let mut node =
             NodeState::read(source, Level::Full, None, None, observer)?.with_missing_id(source);
-        (node.damage, node.broken) = (node.damage.worded(wording), node.broken.worded(wording));
+        node.damage = node.damage.worded(wording);
+        node.broken = node.broken.worded(wording);
         let total = node.logs.iter().map(|log| log.entries).fold(0, u64::saturating_add);
         let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
-        let (mut side, mut outlines) = (Side::new(source.store), BTreeMap::new());
+        let mut side = Side::new(source.store);
+        let mut outlines = BTreeMap::new();
         for log in &node.logs {
             let mut outline = outline_of(&mut side, log, &marks_of(log), &mut meter, observer)?;
             // Damage may have taken an entry at one end, on which the marks depend.
@@ -184,8 +189,10 @@ impl Summary {
         node.other_logs = node.other_logs.iter().map(|other| at_home(other)).collect();
         let mut description = Recognised::of(&at_home(&given.store), given.format);
         description.data_dir = given.data_dir.as_deref().map(at_home);
-        let (traits, likeness) = (Traits::of(side.store), Likeness::of(fs, given));
-        let (mut entry_findings, has_unreadable) = (side.findings, side.unreadable);
+        let traits = Traits::of(side.store);
+        let likeness = Likeness::of(fs, given);
+        let has_unreadable = side.unreadable;
+        let mut entry_findings = side.findings;
         entry_findings.update(|finding| *finding = finding.clone().without_remedy());
         let mut shortened_to = Vec::new();
         let mut log_table = None;

@@ -62,9 +62,9 @@ impl LogNote {
     pub(super) fn of(log: &Log, keys: &Keys, outline: &Outline) -> LogNote {
         let LogState { hard, snapshot, .. } = &log.state;
         let mut writer = MembersWriter::default();
-        let founders = log.founders.as_ref().map(|it| writer.note(it));
-        let members = log.membership.as_ref().map(|it| writer.note(it));
-        let earlier_members = log.earlier.iter().map(|it| writer.note(it)).collect();
+        let founders = log.founders.as_ref().map(|members| writer.note(members));
+        let members = log.membership.as_ref().map(|members| writer.note(members));
+        let earlier_members = log.earlier.iter().map(|members| writer.note(members)).collect();
         let digest = |mark| outline.digests.get(&mark).copied().unwrap_or_default().to_le_bytes();
         let digests: Vec<u8> =
             Outline::summary_marks(&outline.runs).into_iter().flat_map(digest).collect();
@@ -105,7 +105,8 @@ impl LogNote {
     }
 
     pub(super) fn read(self) -> Result<(Log, Outline), NoSummary> {
-        let (group, outline) = (self.group(), self.outline()?);
+        let group = self.group();
+        let outline = self.outline()?;
         let mut reader = MembersReader::new(self.servers)?;
         let mut members = |note| reader.read(note);
         let snapshot = |LogId { index, term }| SnapshotNote {
@@ -172,7 +173,8 @@ impl LogNote {
     fn outline(&self) -> Result<Outline, NoSummary> {
         let run = |&[first, last, term]: &RunNote| Ok((range_of(first, last)?, Term(term)));
         let runs: Vec<_> = self.terms.iter().map(run).collect::<Result<_, NoSummary>>()?;
-        let (marks, bytes) = (Outline::summary_marks(&runs), from_base64(&self.digests)?);
+        let marks = Outline::summary_marks(&runs);
+        let bytes = from_base64(&self.digests)?;
         let are_in_order = runs.is_sorted_by(|(a, _), (b, _)| a.last() < b.first());
         if !are_in_order || bytes.len() != size_of::<u32>() * marks.len() {
             return Err(invalid("terms"));

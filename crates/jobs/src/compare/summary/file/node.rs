@@ -110,7 +110,6 @@ impl NodeNote {
             damage: FindingNote::read_all(self.damage, host),
             broken: FindingNote::read_all(self.broken, host),
         };
-        let (holds_terms, holds_extensions) = (self.holds_terms, self.holds_extensions);
         let mut description = Recognised::of(&self.store, format);
         description.data_dir = self.data_dir;
         Ok(Summarized {
@@ -118,8 +117,8 @@ impl NodeNote {
             description,
             traits: Traits {
                 format,
-                holds_terms,
-                holds_extensions,
+                holds_terms: self.holds_terms,
+                holds_extensions: self.holds_extensions,
                 is_in_use: self.written_by_server,
             },
             origin: Default::default(),

@@ -25,7 +25,7 @@ impl StateNote {
         let note = StateNote {
             applied,
             revision,
-            compacted: contents.map(|it| it.0),
+            compacted: contents.map(|(compacted, _)| compacted),
             digest,
             checksum: 0,
         };

@@ -26,9 +26,13 @@ pub(super) fn begins(head: &[u8]) -> bool {
         return true;
     }
     let is_reordered = head.len() >= HEAD_BYTES && INNER_KEYS.iter().any(|key| text.contains(key));
-    let key = text.find(MARK).or(text.find(LARGE_KEY).filter(|_| is_reordered));
+    let mut key = text.find(MARK);
+    if key.is_none() && is_reordered {
+        key = text.find(LARGE_KEY);
+    }
     // A log may have a summary among its payloads.
-    key.and_then(|at| text.get(..at)).is_some_and(|it| it.contains('{') && !it.contains('\0'))
+    key.and_then(|at| text.get(..at))
+        .is_some_and(|before| before.contains('{') && !before.contains('\0'))
 }
 
 /// PowerShell redirects into UTF-16, which its byte order mark announces.
