@@ -1,15 +1,15 @@
 //! Accounts for what a repair leaves behind: each group, entry, key and table that can be seen in the
 //! source is in the new store, or is named as lost.
 //!
-//! A salvage reports its own losses. This holds it against the format's usual reader, so that a
-//! salvage which overlooks something cannot hide that.
+//! A salvage reports its own losses. This module compares the salvage with the format's usual
+//! reader, so that a loss which the salvage overlooks is reported too.
 
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity, Term};
+use crate::model::{GroupId, LogIndex, LogState, Term};
 use crate::node::is_placeholder;
 use crate::repair::{BaseUse, Repair, UnusedKind, may_misread_near_damage};
 use crate::store::Store;
@@ -84,36 +84,41 @@ pub struct LostKey {
 impl Account {
     /// Whether a program on the new store would find all that it has stored besides entries.
     pub fn is_settled(&self) -> bool {
-        !self.unknown_groups
-            && self.lost_groups.is_empty()
-            && self.lost_keys.is_empty()
-            && self.lost_tables.is_empty()
+        !self.unknown_groups && self.has_no_known_loss()
+    }
+
+    /// Whether no group, key or table is known to be lost. The damage may still hide some.
+    pub(super) fn has_no_known_loss(&self) -> bool {
+        self.lost_groups.is_empty() && self.lost_keys.is_empty() && self.lost_tables.is_empty()
     }
 
     /// Whether a base contradicts the log, and no other one has helped.
     #[doc(hidden)]
     pub fn is_contradicted(&self) -> bool {
-        let mut reasons = self.bases.iter().filter_map(|it| it.unused.as_ref());
-        !self.needs_bases && reasons.any(|it| it.kind == UnusedKind::OtherHistory)
+        let mut reasons = self.bases.iter().filter_map(|base| base.unused.as_ref());
+        !self.needs_bases && reasons.any(|unused| unused.kind == UnusedKind::OtherHistory)
     }
 
-    /// What the salvage says itself.
+    /// The losses that the salvage itself reports.
     pub(super) fn of(salvage: &dyn Salvage) -> Account {
         let is_lost =
             |table: &(String, u64)| table.1 > 0 && !salvage.contents_beside().contains(table);
         let lost = salvage.other_contents().into_iter().filter(is_lost);
         let kept = salvage.kept_contents().into_iter().filter(|(_, rows)| *rows > 0);
         let saved = salvage.groups();
-        let errors = salvage.left_out().iter().filter(|it| it.severity == Severity::Error);
-        let named: BTreeSet<&GroupId> = errors.filter_map(|it| it.group.as_ref()).collect();
-        let unsaved = named.into_iter().filter(|it| saved.binary_search(it).is_err());
+        let errors = salvage.left_out().iter().filter(|fault| fault.is_error());
+        let named: BTreeSet<&GroupId> = errors.filter_map(|error| error.group.as_ref()).collect();
+        let unsaved = named.into_iter().filter(|group| saved.binary_search(group).is_err());
         Account {
-            lost_groups: unsaved.take(NAMES_MAX).map(|it| it.name().map(str::to_owned)).collect(),
+            lost_groups: unsaved
+                .take(NAMES_MAX)
+                .map(|group| group.name().map(str::to_owned))
+                .collect(),
             unknown_groups: salvage.may_lack_groups(),
             kept_tables: kept.map(|(name, _)| name).collect(),
             lost_tables: lost.map(|(name, _)| name).collect(),
             ends_on_sector_boundary: salvage.ends_on_sector_boundary(),
-            detached_archive: salvage.archive_dir().map(|it| it.to_string_lossy().into_owned()),
+            detached_archive: salvage.archive_dir().map(|dir| dir.to_string_lossy().into_owned()),
             ..Account::default()
         }
     }
@@ -128,15 +133,15 @@ impl Account {
     ) {
         let saved = salvage.groups();
         for group in source.groups().unwrap_or_default() {
-            // Of a group whose state is damaged, the reader still knows the name.
+            // The reader still knows the name of a group whose state is damaged.
             let is_damaged = source.state(&group).is_err();
             let seen = source.state(&group).unwrap_or_default();
             match saved.binary_search(&group) {
                 Ok(position) => {
                     self.add_keys(&group, &seen, salvage);
-                    add_entries(&seen, (salvage, &group), covered_to(&group), position, repair);
+                    add_entries(&seen, salvage, &group, covered_to(&group), position, repair);
                 }
-                // A reader may see a group without its name, where the salvage has found that.
+                // The reader may see a group without a name, whose name the salvage has found.
                 Err(_) if group.name().is_some_and(is_placeholder) => {}
                 Err(_) if is_empty(&seen) && !(is_damaged && group.name().is_some()) => {}
                 Err(_) => self.lost_groups.push(group.name().map(str::to_owned)),
@@ -150,11 +155,11 @@ impl Account {
         // The reader may have an older or a damaged version of a state that was saved whole. But only a
         // corrected byte can have shown it a later term, or a vote that was never cast.
         let progress = |state: &LogState| (state.hard.term, state.hard.vote.is_some());
-        let is_outrun = progress(seen) > progress(&saved) && salvage.mended().is_empty();
-        if salvage.salvaged(group).state == StateOrigin::Newest && !is_outrun {
-            return;
-        }
-        if is_outrun && salvage.salvaged(group).state == StateOrigin::Newest {
+        let is_reader_ahead = progress(seen) > progress(&saved) && salvage.mended().is_empty();
+        if salvage.salvaged(group).state == StateOrigin::Newest {
+            if !is_reader_ahead {
+                return;
+            }
             self.lost_groups.push(group.name().map(str::to_owned));
         }
         let saved: BTreeSet<Vec<u8>> = saved.stable.into_keys().collect();
@@ -171,35 +176,36 @@ fn is_empty(state: &LogState) -> bool {
 }
 
 /// Lists the entries at the ends of a group as missing, if the report is silent about them.
-/// A snapshot has those up to `covered`.
+/// A snapshot covers the entries up to `covered`.
 fn add_entries(
     seen: &LogState,
-    (salvage, id): (&dyn Salvage, &GroupId),
+    salvage: &dyn Salvage,
+    id: &GroupId,
     covered: Option<LogIndex>,
     position: usize,
     repair: &mut Repair,
 ) {
     // Bytes that were corrected may have misled the reader.
-    let Some(group) = repair.groups.get(position).filter(|_| salvage.mended().is_empty()) else {
+    if !salvage.mended().is_empty() {
         return;
-    };
-    let kept = group.first_index.zip(group.last_index).and_then(|(a, b)| IndexRange::new(a, b));
-    let is_before = |hole: &IndexRange| Some(hole.last()) < group.first_index;
-    let is_after = |hole: &IndexRange| Some(hole.first()) > group.last_index;
-    let listed = || group.holes.iter().chain(&salvage.salvaged(id).missing);
-    let is_told = |hole: &IndexRange| match is_before(hole) {
-        true => group.open_begin || listed().any(is_before),
-        false => group.open_end || listed().any(is_after),
-    };
-    let state = salvage.state(id);
-    let is_purged = |hole: &IndexRange| state.compacted.is_some_and(|it| hole.last() <= it.index);
-    let unsaved = seen.bounds.into_iter().flat_map(|all| indexes_not_kept(all, kept));
-    // Without checksums, the reader takes zeros for an entry with the index 0.
-    let is_misread =
-        |hole: &IndexRange| hole.first().0 == 0 && may_misread_near_damage(salvage.format());
-    let untold =
-        Vec::from_iter(unsaved.filter(|it| !is_told(it) && !is_purged(it) && !is_misread(it)));
-    for hole in untold {
+    }
+    let Some(group) = repair.groups.get(position) else { return };
+    let Some(readable) = seen.bounds else { return };
+    let mut listed = group.holes.iter().chain(&salvage.salvaged(id).missing);
+    let is_begin_reported =
+        group.open_begin || listed.clone().any(|hole| Some(hole.last()) < group.first_index);
+    let is_end_reported =
+        group.open_end || listed.any(|hole| Some(hole.first()) > group.last_index);
+    let purged = salvage.state(id).compacted.map(|id| id.index);
+    let first = group.first_index;
+    for hole in indexes_not_kept(readable, group.bounds()) {
+        let is_reported =
+            if Some(hole.last()) < first { is_begin_reported } else { is_end_reported };
+        // Without checksums, the reader takes zeros for an entry with the index 0.
+        let is_misread = hole.first().0 == 0 && may_misread_near_damage(salvage.format());
+        if is_reported || is_misread || Some(hole.last()) <= purged {
+            continue;
+        }
         repair.covered_by_snapshot &= Some(hole.last()) <= covered;
         repair.add_hole(position, hole);
     }

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{Entry, Finding, GroupId, IndexRange, LogIndex, Place};
+use crate::node::is_placeholder;
 use crate::repair::HOLES_MAX;
 use crate::store::RedbSchema;
 use crate::store::salvage::{Salvaged, StateOrigin};
@@ -146,10 +147,9 @@ impl GroupRepair {
         }
     }
 
-    fn count(&mut self, index: LogIndex) {
-        self.entries += 1;
-        self.first_index.get_or_insert(index);
-        self.last_index = Some(index);
+    /// The range from the first to the last entry in the new store.
+    pub(super) fn bounds(&self) -> Option<IndexRange> {
+        IndexRange::new(self.first_index?, self.last_index?)
     }
 }
 
@@ -199,6 +199,23 @@ impl Repair {
         missing || !self.lost_files.is_empty()
     }
 
+    /// The replacement names (`lost-` and a number) of groups whose real names were lost.
+    pub fn lost_names(&self) -> Vec<&str> {
+        let names = self.groups.iter().filter_map(|group| group.group.as_deref());
+        names.filter(|name| is_placeholder(name)).collect()
+    }
+
+    /// Whether neither an entry nor the state could be saved.
+    pub(super) fn has_nothing(&self) -> bool {
+        self.entries == 0 && self.state == "lost"
+    }
+
+    /// False if a hole reaches beyond `index`, or if there are too many holes to list them all.
+    pub(super) fn has_no_hole_after(&self, index: LogIndex) -> bool {
+        self.holes_total == self.holes.len() as u64
+            && self.holes.iter().all(|hole| hole.last() <= index)
+    }
+
     /// Whether something is missing that only another voter can have.
     pub(super) fn needs_other_voters(&self) -> bool {
         self.wholeness() == Wholeness::Holes && !self.covered_by_snapshot
@@ -226,26 +243,38 @@ impl Repair {
 
     /// Lists missing entries of the group at `position` in `groups`.
     pub(super) fn add_hole(&mut self, position: usize, hole: IndexRange) {
-        let listed_before: usize = self.groups.iter().take(position).map(|it| it.holes.len()).sum();
+        let listed_before: usize =
+            self.groups.iter().take(position).map(|group| group.holes.len()).sum();
         let Some(group) = self.groups.get_mut(position) else { return };
         group.holes_total += 1;
         self.holes_total += 1;
         if self.holes.len() < HOLES_MAX {
-            let at = group.holes.partition_point(|it| it.first() < hole.first());
+            let at = group.holes.partition_point(|listed| listed.first() < hole.first());
             group.holes.insert(at, hole);
             self.holes.insert(listed_before + at, hole);
         }
     }
 
+    /// Adds an error that the new store has, unless the report has an error with the same code.
+    pub(super) fn add_error(&mut self, error: Finding) {
+        if !self.broken.iter().chain(&self.beside).any(|known| known.code == error.code) {
+            self.broken_rules += 1;
+            self.broken.push(error.without_remedy());
+        }
+    }
+
     /// Counts an entry of the group at `position` in `groups`. Returns the size of its payload.
     pub(super) fn count(&mut self, position: usize, entry: &Entry) -> u64 {
-        let (index, bytes) = (entry.index, entry.payload_bytes().len() as u64);
+        let index = entry.index;
+        let bytes = entry.payload_bytes().len() as u64;
         self.entries += 1;
         self.payload_bytes = self.payload_bytes.saturating_add(bytes);
         self.first_index = Some(self.first_index.map_or(index, |first| first.min(index)));
         self.last_index = self.last_index.max(Some(index));
         if let Some(group) = self.groups.get_mut(position) {
-            group.count(index);
+            group.entries += 1;
+            group.first_index.get_or_insert(index);
+            group.last_index = Some(index);
         }
         bytes
     }

@@ -9,7 +9,7 @@ use crate::store::target::{LogSink, Sealed, Target};
 use crate::store::{Entries, Format, RedbOrigin, StoreError, StoreFile};
 use crate::vfs::Fs;
 
-/// The fields other than `groups` are the answers of the methods with their names.
+/// Each field after `groups` is what the [`Salvage`] method of the same name returns.
 pub(super) struct Revised<'s> {
     source: &'s dyn Salvage,
     /// The groups that differ from the source.
@@ -26,7 +26,7 @@ pub(super) struct RevisedGroup<'s> {
 }
 
 impl<'s> Revised<'s> {
-    /// One that does not differ from `source` yet.
+    /// A salvage that does not differ from `source` yet.
     pub fn of(source: &'s dyn Salvage) -> Revised<'s> {
         Revised {
             source,
@@ -40,11 +40,17 @@ impl<'s> Revised<'s> {
 
 impl Salvage for Revised<'_> {
     fn state(&self, group: &GroupId) -> LogState {
-        self.groups.get(group).map_or_else(|| self.source.state(group), |it| it.state.clone())
+        match self.groups.get(group) {
+            Some(revised) => revised.state.clone(),
+            None => self.source.state(group),
+        }
     }
 
     fn salvaged(&self, group: &GroupId) -> &Salvaged {
-        self.groups.get(group).map_or_else(|| self.source.salvaged(group), |it| &it.salvaged)
+        match self.groups.get(group) {
+            Some(revised) => &revised.salvaged,
+            None => self.source.salvaged(group),
+        }
     }
 
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {

@@ -1,10 +1,9 @@
 //! Checks the entries that `repair` saves against the rules of Raft, as `verify` does. This finds
 //! losses that no checksum reveals, such as an intact file that lacks the end of the log.
 
-use crate::model::{
-    Code, Entry, Finding, Findings, GroupId, IndexRange, LogIndex, LogState, Severity,
-};
+use crate::model::{Code, Entry, Finding, Findings, GroupId, IndexRange, LogIndex, LogState};
 use crate::repair::outcome::state_word;
+use crate::repair::ranges::between;
 use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair};
 use crate::rules::{Checker, PurgeMark, Surroundings};
 use crate::store::Format;
@@ -40,7 +39,8 @@ impl<'s> RuleCheck<'s> {
     /// `state` is the result of [`state_with_snapshot`].
     pub(super) fn new(
         job: &Job<'_>,
-        (group, state): (&GroupId, &'s LogState),
+        group: &GroupId,
+        state: &'s LogState,
         snapshots: &Proven,
         options: &SinkOptions,
     ) -> RuleCheck<'s> {
@@ -69,8 +69,10 @@ impl<'s> RuleCheck<'s> {
 
     pub(super) fn add(&mut self, entry: &Entry) {
         self.checker.check_entry(&entry.head(None), &mut self.found);
-        let gap = self.last.replace(entry.index).and_then(|last| between(last, entry.index));
-        self.gaps.extend(gap.filter(|_| self.gaps.len() < HOLES_MAX));
+        let previous = self.last.replace(entry.index);
+        if previous.is_some() && self.gaps.len() < HOLES_MAX {
+            self.gaps.extend(between(previous, Some(entry.index)));
+        }
     }
 
     /// Adds the errors of the group to `repair`, except errors that only repeat a known loss.
@@ -89,8 +91,8 @@ impl<'s> RuleCheck<'s> {
         // unchanged.
         found.extend(salvaged.odd.iter().cloned());
         let group = repair.groups.get(position)?;
-        let lost = lost_at_end(known, &found, (group, salvaged));
-        let overlooked = overlooked(known, &found, (group, salvaged), gaps);
+        let lost = lost_at_end(known, &found, group, salvaged);
+        let overlooked = overlooked(known, &found, group, salvaged, gaps);
         repair.covered_by_snapshot &= overlooked.is_empty();
         for hole in overlooked.into_iter().chain(lost) {
             repair.add_hole(position, hole);
@@ -117,7 +119,7 @@ impl<'s> RuleCheck<'s> {
                 Code::LOW_TERM | Code::MISSING_TERM => !is_state_newest,
                 _ => false,
             };
-            if is_known_loss || fault.severity != Severity::Error {
+            if is_known_loss || !fault.is_error() {
                 continue;
             }
             match fault.code {
@@ -140,31 +142,30 @@ impl<'s> RuleCheck<'s> {
     }
 }
 
-fn between(before: LogIndex, after: LogIndex) -> Option<IndexRange> {
-    IndexRange::new(before.next()?, after.previous()?)
-}
-
 /// The entries before the last saved one that a damaged log must have had, and that its salvage does
 /// not list. `gaps` are those between the saved entries.
 fn overlooked(
     state: &LogState,
     found: &Findings,
-    (group, salvaged): (&GroupRepair, &Salvaged),
+    group: &GroupRepair,
+    salvaged: &Salvaged,
     gaps: Vec<IndexRange>,
 ) -> Vec<IndexRange> {
     let covered = state.covered_id().map(|id| id.index).unwrap_or_default();
-    let begins_late = found.iter().any(|it| {
-        it.is_error() && it.code == Code::GAP_AFTER_SNAPSHOT && it.index == group.first_index
+    let begins_late = found.iter().any(|fault| {
+        fault.is_error()
+            && fault.code == Code::GAP_AFTER_SNAPSHOT
+            && fault.index == group.first_index
     });
     // An older state may lack the record of a purge.
     let has_lost_begin =
         salvaged.open_begin && begins_late && salvaged.state == StateOrigin::Newest;
-    let begin = group.first_index.filter(|_| has_lost_begin).and_then(|it| between(covered, it));
+    let begin = if has_lost_begin { between(Some(covered), group.first_index) } else { None };
     let is_listed = |gap: &IndexRange| {
         let next = salvaged.missing.partition_point(|hole| hole.last() < gap.first());
         salvaged.missing.get(next).is_some_and(|hole| hole.first() <= gap.last())
     };
-    // Without damage, a gap is the program's own doing, and is reported as a broken rule.
+    // Without damage, the program itself has left the gap, which is reported as a broken rule.
     let gaps = gaps.into_iter().filter(|gap| salvaged.dropped_total > 0 && gap.last() > covered);
     begin.into_iter().chain(gaps).filter(|gap| !is_listed(gap)).collect()
 }
@@ -174,10 +175,12 @@ fn overlooked(
 fn lost_at_end(
     state: &LogState,
     found: &Findings,
-    (group, salvaged): (&GroupRepair, &Salvaged),
+    group: &GroupRepair,
+    salvaged: &Salvaged,
 ) -> Option<IndexRange> {
     // R118: the state machine applied more than the log holds.
-    let applied = found.iter().filter(|it| it.is_error() && it.code == Code::STATE_MISMATCH);
+    let applied =
+        found.iter().filter(|fault| fault.is_error() && fault.code == Code::STATE_MISMATCH);
     let reached = applied.filter_map(|fault| fault.index).max().max(state.hard.commit)?;
     let covered = state.covered_id().map(|id| id.index);
     let last_hole = salvaged.missing.last().map(|hole| hole.last());

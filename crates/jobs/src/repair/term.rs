@@ -1,7 +1,7 @@
 //! Gives a log of hashicorp/raft a current term again.
 //!
 //! That library starts in the term that it finds, whatever its entries say, and sorts snapshots by term.
-//! An only voter with too low a term takes its next snapshot for the oldest, and still trims its log.
+//! A sole voter with too low a term mistakes its next snapshot for the oldest, and still trims its log.
 
 use std::path::Path;
 
@@ -52,7 +52,8 @@ impl Job<'_> {
         snapshots: &Proven,
         observer: &mut dyn Observer,
     ) -> Result<Option<Term>, Error> {
-        let (format, group) = (self.salvage.format(), &GroupId::Unnamed);
+        let format = self.salvage.format();
+        let group = &GroupId::Unnamed;
         if self.salvage.groups() != [GroupId::Unnamed]
             || !is_hashicorp_log(format, &self.salvage.state(group))
         {
@@ -70,7 +71,8 @@ impl Job<'_> {
             return Ok(None);
         }
         // A sink takes the state before the entries, so they are read once more.
-        let (mut meter, mut last) = (Meter::start(Phase::Reading, None, None, observer)?, None);
+        let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
+        let mut last = None;
         for located in self.salvage.entries(group)? {
             let entry = located?.entry;
             meter.entry(entry.payload_bytes().len() as u64, observer)?;
@@ -78,7 +80,8 @@ impl Job<'_> {
         }
         meter.finish(observer)?;
         // The server sorts the damaged snapshots too.
-        let of_snapshots = self.snapshots.iter().flat_map(|all| all.list()).map(|it| it.term);
+        let of_snapshots =
+            self.snapshots.iter().flat_map(|all| all.list()).map(|snapshot| snapshot.term);
         let terms = of_snapshots.chain(last).chain(hard.vote.and_then(|vote| vote.term));
         let highest = terms.filter(|term| *term < IMPLAUSIBLE).max();
         let is_empty = last.is_none() && hard.term.is_none();
@@ -87,9 +90,9 @@ impl Job<'_> {
         }
         // One of several voters learns the term from the others, unless a `peers.json` replaces them.
         // And only its low term shows `verify` and `compare` that it has lost its vote.
-        let is_recovered = self.snapshots.is_some_and(|it| it.recovery_servers().is_some());
+        let is_recovered = self.snapshots.is_some_and(|all| all.recovery_servers().is_some());
         let members = self.saved_membership(group, snapshots)?;
-        if !is_recovered && members.is_some_and(|it| it.voter_count() > 1) {
+        if !is_recovered && members.is_some_and(|members| members.voter_count() > 1) {
             return Ok(None);
         }
         Ok(highest)
@@ -111,6 +114,8 @@ impl Job<'_> {
             None => StateOrigin::Lost,
         };
         repair.worsen_state(origin);
-        repair.groups.iter_mut().for_each(|it| state_word(origin).clone_into(&mut it.state));
+        for group in &mut repair.groups {
+            state_word(origin).clone_into(&mut group.state);
+        }
     }
 }

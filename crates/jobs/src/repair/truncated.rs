@@ -51,16 +51,18 @@ impl<'s> Revised<'s> {
             let reached = prefix.last_dropped.max(state.hard.commit);
             if reached.unwrap_or_default() > end.unwrap_or_default() {
                 let truncated = prefix.into_group(source, group.clone(), covered);
-                groups.push(truncated.map(|it| (group, it)));
+                groups.push(truncated.map(|truncated| (group, truncated)));
             }
         }
         meter.finish(observer)?;
         let mut truncated = Revised::of(source);
+        // If one group cannot be truncated, none is.
         truncated.groups = groups.into_iter().collect::<Option<_>>().unwrap_or_default();
         if truncated.groups.is_empty() {
             return Ok(None);
         }
-        Ok((is_survivor || truncated.keeps_sole_voter(job, snapshots)?).then_some(truncated))
+        let stays_sole_voter = is_survivor || truncated.keeps_sole_voter(job, snapshots)?;
+        Ok(stays_sole_voter.then_some(truncated))
     }
 
     /// False if a dropped entry may have removed other voters, whose votes the node would need again.
@@ -97,21 +99,23 @@ impl Prefix {
         group: GroupId,
         covered: Option<LogIndex>,
     ) -> Option<RevisedGroup<'_>> {
-        let (state, salvaged) = (&source.state(&group), source.salvaged(&group));
+        let state = source.state(&group);
+        let mut salvaged = source.salvaged(&group).clone();
         let last = self.last.filter(|last| Some(last.index) >= covered)?;
         let last_missing = salvaged.missing.last().map(|hole| hole.last());
         let old_last = self.last_dropped.max(state.hard.commit).max(last_missing)?;
-        let mut salvaged = salvaged.clone();
         salvaged.missing.retain(|hole| hole.last() < last.index);
         salvaged.missing.push(IndexRange::new(last.index.next()?, old_last)?);
-        salvaged.open_end = salvaged.open_end.and(Some(Some(last.index)));
+        if let Some(end) = &mut salvaged.open_end {
+            *end = Some(last.index);
+        }
         // A salvage does not record which entries these are, so the counts become upper limits.
         for count in
             [&mut salvaged.unchecked, &mut salvaged.from_orphans, &mut salvaged.from_commit_before]
         {
             *count = self.count.min(*count);
         }
-        let state = state_after_truncation(state, &last, old_last)?;
+        let state = state_after_truncation(&state, &last, old_last)?;
         let entries = Box::new(move || entries_up_to(source, &group, last.index));
         Some(RevisedGroup { state, salvaged, entries })
     }
@@ -123,5 +127,7 @@ fn entries_up_to<'s>(
     last: LogIndex,
 ) -> Result<Entries<'s>, StoreError> {
     let entries = source.entries(group)?;
-    Ok(Box::new(entries.take_while(move |it| !matches!(it, Ok(it) if it.entry.index > last))))
+    Ok(Box::new(
+        entries.take_while(move |read| !matches!(read, Ok(located) if located.entry.index > last)),
+    ))
 }

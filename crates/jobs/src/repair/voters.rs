@@ -1,4 +1,8 @@
 //! Finds out whether a damaged node is the sole voter of its cluster.
+//!
+//! The newest membership of each group decides. It comes from the usual reader. The salvage is
+//! searched too if that reader finds none, or if the log is damaged and no `peers.json` replaces
+//! its membership.
 
 use std::collections::BTreeMap;
 
@@ -18,8 +22,9 @@ impl Job<'_> {
         repair: &mut Repair,
         account: &mut Account,
     ) -> Result<Voters, Error> {
-        let own_id = node.and_then(|it| it.identity.as_ref()).map(|it| it.id.as_str());
-        let logs = node.iter().flat_map(|it| &it.logs);
+        let own_id =
+            node.and_then(|node| node.identity.as_ref()).map(|identity| identity.id.as_str());
+        let logs = node.iter().flat_map(|node| &node.logs);
         let logs: BTreeMap<_, _> = logs.map(|log| (&log.group, log)).collect();
         let may_lack_entries = repair.misses_entries() && !repair.covered_by_snapshot;
         let groups = self.salvage.groups();
@@ -31,12 +36,13 @@ impl Job<'_> {
             // A `peers.json` replaces the membership in the log.
             if *group == GroupId::Unnamed {
                 let cluster = Cluster::of_nodes(node, group);
-                (newest, is_replaced) = (cluster.membership, cluster.is_replaced);
+                newest = cluster.membership;
+                is_replaced = cluster.is_replaced;
             }
             // A salvage finds entries that the usual reader does not, and the reverse.
             if newest.is_none() || (!is_replaced && log.is_some_and(|log| log.is_damaged)) {
                 let saved = self.saved_membership(group, snapshots)?;
-                newest = saved.into_iter().chain(newest).max_by_key(|it| it.since.index);
+                newest = saved.into_iter().chain(newest).max_by_key(|members| members.since.index);
             }
             let Some(newest) = newest else {
                 of_groups.push(Voters::Unknown);
@@ -78,11 +84,19 @@ impl Job<'_> {
                 }
             }
             if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
-                newest = reader.read(&entry).or(newest.filter(|_| !reader.is_undecoded(&entry)));
+                let read = reader.read(&entry);
+                // A membership that cannot be decoded still replaces the earlier one.
+                if read.is_some() || (newest.is_some() && reader.is_undecoded(&entry)) {
+                    newest = read;
+                }
             }
         }
         // A `ConfChange` entry holds a change, not the full membership.
         let newest = newest.filter(|newest| changed <= Some(newest.since.index));
-        Ok(newest.or_else(|| reader.stored(&changes).filter(|_| changes.len() < CHANGES_MAX)))
+        let has_all_changes = changes.len() < CHANGES_MAX;
+        if newest.is_none() && has_all_changes {
+            return Ok(reader.stored(&changes));
+        }
+        Ok(newest)
     }
 }

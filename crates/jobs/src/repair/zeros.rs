@@ -19,10 +19,10 @@ pub(super) fn has_checksums(format: Format) -> bool {
 pub(super) fn has_zeroed_sector(
     fs: &dyn Fs,
     format: Format,
-    Located { entry, place, .. }: &Located,
+    located: &Located,
 ) -> Result<bool, IoError> {
-    let Some(place) = place else { return Ok(false) };
-    if has_checksums(format) || !may_have_zeroed_sector(entry.payload_bytes()) {
+    let Some(place) = &located.place else { return Ok(false) };
+    if has_checksums(format) || !may_have_zeroed_sector(located.entry.payload_bytes()) {
         return Ok(false);
     }
     // Only the stored bytes show where the sectors begin.
@@ -55,7 +55,9 @@ fn has_aligned_zeros(bytes: &[u8], offset: u64) -> bool {
     bytes.chunk_by(|one, next| (*one == 0) == (*next == 0)).any(|run| {
         let start = end;
         end += run.len() as u64;
-        let (first, last) = (start.next_multiple_of(SECTOR_BYTES), end - end % SECTOR_BYTES);
+        // The first and the last sector boundary in the run.
+        let first = start.next_multiple_of(SECTOR_BYTES);
+        let last = end - end % SECTOR_BYTES;
         let is_tight = first - start <= OWN_ZEROS_MAX && end - last <= OWN_ZEROS_MAX;
         run.first() == Some(&0) && first < last && is_tight
     })
@@ -64,9 +66,11 @@ fn has_aligned_zeros(bytes: &[u8], offset: u64) -> bool {
 /// Whether an incomplete write with zeros in or after it was dropped. In a file that its server
 /// preallocates, a power cut leaves the same bytes as a zeroed sector that held acknowledged records.
 pub(super) fn has_torn_end(fs: &dyn Fs, salvage: &dyn Salvage) -> bool {
-    let has_zeros = |it: &Finding| it.place.as_ref().and_then(|at| has_zeros_from(fs, at));
     matches!(salvage.format(), Format::EtcdWal | Format::RaftWal | Format::Dqlite)
-        && torn_writes(salvage).into_iter().any(|it| has_zeros(it).unwrap_or(true))
+        && torn_writes(salvage).iter().any(|torn| {
+            // If the bytes cannot be read, they may be zeros.
+            torn.place.as_ref().and_then(|place| has_zeros_from(fs, place)).unwrap_or(true)
+        })
 }
 
 /// Whether a base may have acknowledged entries from a write that seems incomplete. FastLog records how
@@ -81,7 +85,7 @@ pub(super) fn may_hide_entries_at_end(fs: &dyn Fs, salvage: &dyn Salvage) -> boo
 fn torn_writes(salvage: &dyn Salvage) -> Vec<&Finding> {
     let groups = salvage.groups();
     let dropped = groups.iter().flat_map(|group| &salvage.salvaged(group).dropped);
-    dropped.chain(salvage.left_out()).filter(|it| it.code == Code::TORN_WRITE).collect()
+    dropped.chain(salvage.left_out()).filter(|fault| fault.code == Code::TORN_WRITE).collect()
 }
 
 /// Whether the file of `place` ends in zeros, or has a run of them soon after `place`.
@@ -90,7 +94,8 @@ fn has_zeros_from(fs: &dyn Fs, place: &Place) -> Option<bool> {
     let file = fs.open(&place.file, OpenMode::Read).ok()?;
     let size_bytes = file.size().ok()?;
     let len = size_bytes.checked_sub(place.offset_bytes)?.min(SEARCHED_BYTES);
-    let (mut head, mut end) = (vec![0; usize::try_from(len).ok()?], [0; 8]);
+    let mut head = vec![0; usize::try_from(len).ok()?];
+    let mut end = [0; 8];
     read_exact_at(file.as_ref(), place.offset_bytes, &mut head).ok()?;
     read_exact_at(file.as_ref(), size_bytes.checked_sub(end.len() as u64)?, &mut end).ok()?;
     Some(end == [0; 8] || has_long_zeros(&head))

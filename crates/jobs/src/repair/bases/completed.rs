@@ -1,4 +1,13 @@
 //! Completes each damaged group of a salvage from the bases, and accounts for what was taken.
+//!
+//! If the groups have names, all of them are first compared with the bases, and a base that
+//! contradicts any group is dropped. Then each group that may lack something goes through these steps:
+//!
+//! 1. Its replicas are read into a table.
+//! 2. Bases of other histories are rejected, and so are bases that show no relation to the node.
+//! 3. `tail` and `proof` choose the pieces of its log.
+//! 4. `group` turns the pieces into a part of the new salvage. `state` judges its term and vote, and
+//!    `merge` reads its entries.
 
 mod group;
 mod merge;
@@ -8,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{Candidate, EntryFields, GroupId, HardState, IndexRange, LogIndex, Term};
+use crate::model::{EntryFields, GroupId, IndexRange, LogIndex};
 use crate::node::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
 use crate::repair::bases::placing::place_all;
@@ -25,7 +34,7 @@ use crate::store::servers::EntryCheck;
 use crate::store::snapshots::Proven;
 use crate::store::target::CHANGES_FOLDER;
 
-/// So many groups of one base are compared with a group, if one side has lost the name.
+/// If a name is lost, a group is compared with at most this many groups of one base.
 const NAMELESS_MAX: usize = 32;
 
 /// What the node is to its cluster. That decides which later entries it may take.
@@ -82,8 +91,8 @@ impl<'s> Completion<'s> {
         role: Role,
         observer: &mut dyn Observer,
     ) -> Result<Completion<'s>, Error> {
-        let (salvage, groups) = (job.salvage, &job.salvage.groups());
-        let has_named_groups = groups.iter().any(|it| it.name().is_some());
+        let salvage = job.salvage;
+        let groups = &salvage.groups();
         let donors = bases.opened().map(|(at, base)| (at, Donor::new(job, base, groups))).collect();
         let meter = Meter::start(Phase::Comparing, None, None, observer)?;
         let mut completer = Completer { job, groups, donors, check, meter, observer };
@@ -92,30 +101,35 @@ impl<'s> Completion<'s> {
             uses,
             depends_on_voters: false,
             groups_only_in_bases: Vec::new(),
-            coverage: Coverage { is_level: true, ..Coverage::default() },
+            coverage: Coverage { is_caught_up: true, ..Coverage::default() },
         };
-        if has_named_groups {
+        if groups.iter().any(|group| group.name().is_some()) {
             completer.compare_all_groups(&mut completion.uses)?;
         }
         let is_torn = zeros::may_hide_entries_at_end(job.fs.as_ref(), salvage);
-        let is_examined =
-            |group: &&GroupId| groups.len() == 1 || is_torn || is_affected(salvage.salvaged(group));
         let mut peers = Vec::new();
-        for group in groups.iter().filter(is_examined) {
+        for group in groups {
+            // A torn write may have belonged to any group.
+            if groups.len() > 1 && !is_torn && !is_affected(salvage.salvaged(group)) {
+                continue;
+            }
             let mut replicas = completer.replicas(group, &mut completion.uses)?;
             place_all(&mut replicas, &mut completer.meter, completer.observer)?;
-            let own = replicas.first().map(|it| &it.remnant.state);
-            let purged = own.and_then(|it| it.compacted).map(|id| id.index);
+            let purged =
+                replicas.first().and_then(|own| own.remnant.state.compacted).map(|id| id.index);
             let covered = job.covered_to(group, snapshots).max(purged);
             let mut table = completer.read(replicas, covered)?;
+            // The end of a survivor counts as open, so that it takes all later entries.
             let end = End::of(&table, covered, is_torn || role == Role::Survivor);
+
             table.reject_other_histories(end.limit());
             completer.note_later_entries(&table, end.readable, &mut completion.uses);
             completer.reject_unrelated(&mut table, role);
+
             let pieces = end.pieces(&table, role == Role::SoleVoter);
             completion.depends_on_voters |= end.pieces(&table, true) != pieces;
             peers.push(completer.count_peers(&table));
-            completion.coverage.may_lack_vote |= may_lack_vote(&table, is_torn);
+            completion.coverage.may_lack_vote |= state::may_lack_vote(&table, is_torn);
             Completed::new(job, &table, &end, pieces)?.add_to(&mut completion);
         }
         completion.coverage.peers = peers.into_iter().min().unwrap_or_default();
@@ -126,25 +140,27 @@ impl<'s> Completion<'s> {
 
     /// Adjusts what the salvage says about all groups together.
     fn settle_store(&mut self, salvage: &dyn Salvage, donors: &BTreeMap<usize, Donor<'_>>) {
-        let has_given = |at: usize| self.uses.get(at).is_some_and(|it| it.entries > 0);
-        let used =
-            Vec::from_iter(donors.iter().filter(|(at, _)| has_given(**at)).map(|(_, it)| it));
-        if used.iter().any(|it| it.base.source().format() != salvage.format()) {
+        let has_converted_entries = donors.iter().any(|(at, donor)| {
+            self.uses.get(*at).is_some_and(|used| used.entries > 0)
+                && donor.base.source().format() != salvage.format()
+        });
+        if has_converted_entries {
             // Formats encode the same entry in different ways.
             self.revised.preserved_fields = EntryFields::MEANING;
         }
-        let related = || donors.values().filter(|it| it.is_related);
-        let names = related().flat_map(|it| &it.unmatched).filter_map(GroupId::name);
-        let names = BTreeSet::from_iter(names.filter(|it| !is_placeholder(it)));
+        let related = donors.values().filter(|donor| donor.is_related);
         if salvage.may_lack_groups() {
+            let unmatched = related.clone().flat_map(|donor| &donor.unmatched);
+            let names = unmatched.filter_map(GroupId::name).filter(|name| !is_placeholder(name));
             self.groups_only_in_bases =
-                names.into_iter().take(HOLES_MAX).map(str::to_owned).collect();
+                BTreeSet::from_iter(names).into_iter().take(HOLES_MAX).map(str::to_owned).collect();
         }
         self.coverage.lacks_groups = !self.groups_only_in_bases.is_empty();
         // If no group has written after the damage, the log has lost its end, and not only a part.
-        let has_end = salvage.groups().iter().any(|it| salvage.salvaged(it).open_end.is_none());
+        let has_end =
+            salvage.groups().iter().any(|group| salvage.salvaged(group).open_end.is_none());
         self.coverage.has_idle_groups =
-            only_appends(salvage.format()) && has_end && related().count() > 0;
+            only_appends(salvage.format()) && has_end && related.count() > 0;
     }
 }
 
@@ -159,35 +175,7 @@ fn peer_path(job: &Job<'_>, base: &OpenBase) -> Option<PathBuf> {
     (!own_file.starts_with(&path) && !is_kept_file).then_some(path)
 }
 
-/// See [`Coverage::may_lack_vote`].
-fn may_lack_vote(table: &Table<'_>, is_torn: bool) -> bool {
-    let own = &table.replica(OWN).remnant;
-    if !is_torn && own.salvaged.state <= StateOrigin::Unproven {
-        return false;
-    }
-    let last_term = table.end_of(OWN).map(|(term, _)| term);
-    table.bases().into_iter().any(|at| {
-        is_other_election(&table.replica(at).remnant.state.hard, &own.state.hard, last_term)
-    })
-}
-
-/// Whether `other` shows a later term than `own`, or another candidate. In openraft, several nodes can
-/// lead one term in turn. `last_term` is that of the node's last entry.
-fn is_other_election(other: &HardState, own: &HardState, last_term: Option<Term>) -> bool {
-    // A conversion may have written a number as text.
-    let candidate = |hard: &HardState| match hard.vote.as_ref()?.candidate.as_ref()? {
-        Candidate::Id(number) => Some(number.to_string().into_bytes()),
-        Candidate::Bytes(bytes) => Some(bytes.to_vec()),
-    };
-    let has_other_candidate = match (candidate(other), candidate(own)) {
-        (Some(other), Some(own)) => other != own,
-        // A node that has an entry of this term grants no vote in it to a node that lacks the entry.
-        (Some(_), None) => last_term < own.term,
-        (None, _) => false,
-    };
-    other.term > own.term || (other.term == own.term && has_other_candidate)
-}
-
+/// Whether a group may lack entries or its newest state, or has anything else that is in doubt.
 fn is_affected(salvaged: &Salvaged) -> bool {
     !salvaged.missing.is_empty()
         || !salvaged.odd.is_empty()
@@ -200,9 +188,9 @@ fn is_affected(salvaged: &Salvaged) -> bool {
 impl<'s> Donor<'s> {
     fn new(job: &Job<'_>, base: &'s OpenBase, own_groups: &[GroupId]) -> Donor<'s> {
         let groups = BTreeSet::from_iter(base.source().groups());
-        let unmatched = groups.iter().filter(|it| own_groups.binary_search(it).is_err());
-        let (unmatched, peer) = (unmatched.cloned().collect(), peer_path(job, base));
-        Donor { base, unmatched, groups, is_related: false, peer }
+        let unmatched = groups.iter().filter(|group| own_groups.binary_search(group).is_err());
+        let unmatched = unmatched.cloned().collect();
+        Donor { base, unmatched, groups, is_related: false, peer: peer_path(job, base) }
     }
 
     /// Its groups that may be the node's `group`. Damage can destroy a name, and a conversion can drop the
@@ -215,7 +203,8 @@ impl<'s> Donor<'s> {
             Some(name) => is_placeholder(name),
             None => is_only_group && self.groups.len() == 1,
         };
-        let possible = self.unmatched.iter().filter(|it| is_nameless(group) || is_nameless(it));
+        let possible =
+            self.unmatched.iter().filter(|other| is_nameless(group) || is_nameless(other));
         possible.take(NAMELESS_MAX).collect()
     }
 
@@ -255,18 +244,17 @@ impl<'s> Completer<'s, '_> {
         Ok(replicas)
     }
 
+    /// Reads the table. Its rows also end at each index with which a later step compares them.
     fn read(
         &mut self,
         replicas: Vec<Replica<'s>>,
         covered: Option<LogIndex>,
     ) -> Result<Table<'s>, StoreError> {
-        let own = replicas.first();
-        let cuts = [
-            covered,
-            own.and_then(|it| it.missing.last()),
-            own.and_then(|it| it.remnant.certain_to),
-        ];
-        let cuts = cuts.into_iter().flatten().collect();
+        let mut cuts = BTreeSet::from_iter(covered);
+        if let Some(own) = replicas.first() {
+            cuts.extend(own.missing.last());
+            cuts.extend(own.remnant.certain_to);
+        }
         Table::read(replicas, cuts, self.check, &mut self.meter, self.observer)
     }
 
@@ -277,15 +265,14 @@ impl<'s> Completer<'s, '_> {
         own_end: Option<LogIndex>,
         uses: &mut [BaseUse],
     ) {
+        let Some(first) = own_end.unwrap_or_default().next() else { return };
         for at in table.bases() {
-            if let Some(base) = table.replica(at).base
-                && let Some((donor, used)) = self.donors.get(&base).zip(uses.get_mut(base))
-                && let Some((_, last)) = table.end_of(at)
-                && table.end_of(at) > table.end_of(OWN)
-                && let Some(entries) = own_end
-                    .unwrap_or_default()
-                    .next()
-                    .and_then(|first| IndexRange::new(first, last))
+            if table.end_of(at) > table.end_of(OWN)
+                && let Some(last) = table.last_index(at)
+                && let Some(entries) = IndexRange::new(first, last)
+                && let Some(base) = table.replica(at).base
+                && let Some(donor) = self.donors.get(&base)
+                && let Some(used) = uses.get_mut(base)
             {
                 let OpenBase { is_backup, member, .. } = donor.base;
                 used.later =
@@ -304,44 +291,44 @@ impl<'s> Completer<'s, '_> {
     /// Drops each base that contradicts the node in any group, and notes which of the others agree in one.
     fn compare_all_groups(&mut self, uses: &mut [BaseUse]) -> Result<(), StoreError> {
         for group in self.groups {
-            let donors = self.donors.iter().filter(|(_, it)| it.groups.contains(group));
+            let donors = self.donors.iter().filter(|(_, donor)| donor.groups.contains(group));
             let mut replicas = vec![self.own(group)?];
-            replicas.extend(donors.filter_map(|(at, it)| it.replica(*at, group).ok()));
+            replicas.extend(donors.filter_map(|(at, donor)| donor.replica(*at, group).ok()));
             let table = self.read(replicas, None)?;
             for at in table.bases() {
                 let Some(base) = table.replica(at).base else { continue };
                 let agrees = table.kinship(OWN, at).agreed_to.is_some();
-                self.donors.entry(base).and_modify(|it| it.is_related |= agrees);
-                if let Some((why, used)) = table.contradiction(at).zip(uses.get_mut(base)) {
+                self.donors.entry(base).and_modify(|donor| donor.is_related |= agrees);
+                if let Some(why) = table.contradiction(at)
+                    && let Some(used) = uses.get_mut(base)
+                {
                     let why = format!("in group {:?}, {why}", group.name().unwrap_or_default());
                     used.pass_over(Unused::new(UnusedKind::OtherHistory, why));
                     self.donors.remove(&base);
                 }
             }
-            let covered = table.replica(OWN).remnant.state.covered_id().map(|id| id.index);
-            self.note_later_entries(
-                &table,
-                table.end_of(OWN).map(|(_, last)| last).max(covered),
-                uses,
-            );
+            let covered = table.own().remnant.state.covered_id().map(|id| id.index);
+            self.note_later_entries(&table, table.last_index(OWN).max(covered), uses);
         }
         Ok(())
     }
 
-    /// Rejects the bases of which nothing shows that they share the node's history. A group that has lost
-    /// all its entries relies on the other groups.
+    /// Rejects the bases that have no distinctive entry in common with the node, with two exceptions:
+    /// a base that agrees with the node in another group, because this group may have lost all its
+    /// entries, and a peer of a survivor whose log adjoins the node's.
     fn reject_unrelated(&self, table: &mut Table<'_>, role: Role) {
-        let has_commands = table.rows.iter().any(|it| it.is_distinctive && it.cell(OWN).is_some());
+        let has_commands =
+            table.rows.iter().any(|row| row.is_distinctive && row.cell(OWN).is_some());
         for at in table.unrelated_bases() {
-            let (base, group) = (table.replica(at).base, table.replica(at).group());
-            let donor = base.and_then(|base| self.donors.get(&base));
+            let replica = table.replica(at);
+            let donor = replica.base.and_then(|base| self.donors.get(&base));
             // A recovery is given the nodes of one cluster, whose pages often end at the same entries.
             let is_peer =
                 role == Role::Survivor && donor.is_some_and(|donor| !donor.base.is_backup);
-            if is_peer && (table.adjoins(OWN, at) || table.adjoins(at, OWN)) {
-                continue;
-            }
-            if group != table.replica(OWN).group() || !donor.is_some_and(|it| it.is_related) {
+            let adjoins = is_peer && (table.adjoins(OWN, at) || table.adjoins(at, OWN));
+            let agrees_elsewhere = replica.group() == table.own().group()
+                && donor.is_some_and(|donor| donor.is_related);
+            if !adjoins && !agrees_elsewhere {
                 table.reject(at, Unused::unrelated(has_commands));
             }
         }

@@ -19,11 +19,11 @@ const PEERS_MIN: u64 = 2;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Coverage {
     /// Whether the node has every entry of the bases in its own groups.
-    pub is_level: bool,
+    pub is_caught_up: bool,
     /// Whether a base has a group that the node may have lost.
     pub lacks_groups: bool,
-    /// Whether the log has named groups, and went on after its lost records. These then leave only the
-    /// groups in doubt that have been idle since.
+    /// Whether the log has named groups, and continues after its lost records. Only the groups that
+    /// have been idle since those records are then in doubt.
     pub has_idle_groups: bool,
     /// How many bases can be the current logs of other nodes.
     pub peers: u64,
@@ -40,7 +40,7 @@ impl Coverage {
         account: &Account,
         voters: Voters,
     ) -> bool {
-        if !self.is_level || self.lacks_groups || !has_only_doubts(repair, account) {
+        if !self.is_caught_up || self.lacks_groups || !has_only_doubts(repair, account) {
             return false;
         }
         if voters == Voters::Sole {
@@ -67,6 +67,6 @@ fn has_only_doubts(repair: &Repair, account: &Account) -> bool {
     let has_faults = repair.holes_total + repair.unchecked + repair.broken_rules > 0
         || repair.rejoin
         || !repair.lost_names().is_empty()
-        || !Account { unknown_groups: false, ..account.clone() }.is_settled();
+        || !account.has_no_known_loss();
     (repair.misses_entries() || repair.has_older_state() || account.unknown_groups) && !has_faults
 }

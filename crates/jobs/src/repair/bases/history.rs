@@ -1,5 +1,17 @@
-//! Decides which bases share the node's history. Index and term do not show that: two young clusters use
-//! the same numbers, and so does a cluster before and after a restore.
+//! Decides which bases share the node's history. Index and term do not show that: two young clusters
+//! use the same numbers, and so does a cluster before and after a restore. So the contents count.
+//!
+//! Two replicas of one history can differ at an index only in these ways. Any other difference is a
+//! *conflict*.
+//!
+//! - The entries are from different leaders, and a later leader may have replaced one of them: the
+//!   index is not known to be committed in both replicas, and no equal entry follows before a break.
+//! - One of the entries is visibly broken.
+//! - One of the entries is less sound than the other, the replicas agree on a later distinctive
+//!   entry, and there are only a few such differences.
+//!
+//! A base is rejected if it has another cluster id or a conflict with the node. It is also rejected
+//! if it has a conflict with another base that is at least as close to the node.
 
 use std::cmp::Reverse;
 
@@ -9,10 +21,10 @@ use crate::repair::bases::table::Table;
 use crate::repair::bases::{Unused, UnusedKind};
 use crate::store::servers::Soundness;
 
-/// More differing entries than this are no damage, unless each of them is visibly broken.
+/// If more entries than this differ, the cause is not damage. Visibly broken entries do not count.
 const SUSPECTS_MAX: u64 = 8;
 
-/// What the entries that two replicas both have show.
+/// How two replicas compare at the indexes that both have.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Kinship {
     /// The first index at which they differ, although one history would make them equal.
@@ -29,28 +41,37 @@ pub(super) struct Kinship {
 
 impl Table<'_> {
     pub fn kinship(&self, one: usize, other: usize) -> Kinship {
-        let both = [one, other].map(|at| self.replica(at));
-        let committed = both.iter().map(|it| it.sure_commit()).min().flatten();
-        let (mut kinship, mut is_matched) = (Kinship::default(), false);
+        let both = [self.replica(one), self.replica(other)];
+        let committed = both[0].sure_commit().min(both[1].sure_commit());
+        let mut kinship = Kinship::default();
+        // Whether a later entry is equal, with no break in between. By Raft's log matching, the
+        // entries in this row must then be equal too.
+        let mut is_matched = false;
         for row in self.rows.iter().rev() {
-            let (last, count) = (row.range.last(), row.range.count());
-            is_matched &= !both.iter().any(|it| it.breaks.contains(&last));
+            let last = row.range.last();
+            let count = row.range.count();
+            is_matched &= !both.iter().any(|replica| replica.breaks.contains(&last));
             let Some((a, b)) = row.cell(one).zip(row.cell(other)) else { continue };
             if a.same_as == b.same_as {
                 is_matched = true;
                 kinship.agreed += count;
-                kinship.agreed_to = kinship.agreed_to.or(row.is_distinctive.then_some(last));
+                if row.is_distinctive {
+                    kinship.agreed_to.get_or_insert(last);
+                }
                 continue;
             }
             let agree_later = kinship.agreed_to.is_some();
             let is_explained = if a.leader != b.leader {
-                kinship.diverged += if agree_later { 0 } else { count };
+                if !agree_later {
+                    kinship.diverged += count;
+                }
                 // A later leader may have replaced the uncommitted end of one of the logs.
                 !is_matched && Some(last) > committed
             } else if a.soundness.max(b.soundness) == Soundness::Broken {
                 true
             } else {
-                // Two histories that have parted do not meet again.
+                // Two histories that have diverged never agree again, so a later agreement points
+                // to damage.
                 kinship.suspects += count;
                 a.soundness != b.soundness && agree_later && kinship.suspects <= SUSPECTS_MAX
             };
@@ -68,17 +89,18 @@ impl Table<'_> {
                 self.reject(base, Unused::new(UnusedKind::OtherHistory, why));
             }
         }
-        let with_node = |base: usize| {
+        // The base that agrees with the node for longer has branched off later, if at all.
+        let mut ranked = Vec::new();
+        for base in self.bases() {
             let Kinship { agreed_to, suspects, .. } = self.kinship(OWN, base);
-            (base, (agreed_to, Reverse(suspects)))
-        };
-        let bases = Vec::from_iter(self.bases().into_iter().map(with_node));
-        for (base, closeness) in bases.iter().copied() {
-            // The base that agrees with the node for longer has branched off later, if at all.
-            let rivals = bases.iter().filter(|(other, its)| *other != base && *its >= closeness);
-            let conflict =
-                rivals.filter_map(|(other, _)| self.kinship(base, *other).conflict).min();
-            if let Some(index) = conflict.filter(|index| *index <= end) {
+            ranked.push((base, (agreed_to, Reverse(suspects))));
+        }
+        for &(base, closeness) in &ranked {
+            let rivals = ranked.iter().filter(|(rival, rank)| *rival != base && *rank >= closeness);
+            let conflicts = rivals.filter_map(|(rival, _)| self.kinship(base, *rival).conflict);
+            if let Some(index) = conflicts.min()
+                && index <= end
+            {
                 let why = format!("its entry {index} contradicts another base");
                 self.reject(base, Unused::new(UnusedKind::OtherHistory, why));
             }
@@ -87,8 +109,10 @@ impl Table<'_> {
 
     /// What shows that `base` is not of the node's history, as a clause.
     pub fn contradiction(&self, base: usize) -> Option<String> {
-        let [own, other] = [OWN, base].map(|at| self.replica(at).remnant.cluster);
-        if let Some((own, other)) = own.zip(other).filter(|(own, other)| own != other) {
+        if let Some(own) = self.own().remnant.cluster
+            && let Some(other) = self.replica(base).remnant.cluster
+            && own != other
+        {
             return Some(format!("it is from cluster {other:x}, but the node belongs to {own:x}"));
         }
         let index = self.kinship(OWN, base).conflict?;
@@ -98,8 +122,8 @@ impl Table<'_> {
         ))
     }
 
-    /// Whether damage has taken the entries of `later` up to the last one of `earlier`, and its first readable
-    /// entry follows that one and is from the same leader.
+    /// Whether the replica `later` has lost its beginning, and its first readable entry directly
+    /// follows the last entry of `earlier` and is from the same leader.
     pub fn adjoins(&self, earlier: usize, later: usize) -> bool {
         let Some((end, last)) = self.column(earlier).next_back() else { return false };
         let Some((beginning, first)) = self.column(later).next() else { return false };
@@ -113,7 +137,8 @@ impl Table<'_> {
 
     /// The bases that have no distinctive entry in common with the node, not even through other bases.
     pub fn unrelated_bases(&self) -> Vec<usize> {
-        let (mut related, mut unrelated) = (vec![OWN], self.bases());
+        let mut related = vec![OWN];
+        let mut unrelated = self.bases();
         while let Some(known) = related.pop() {
             let is_related = |base: &mut usize| self.kinship(known, *base).agreed_to.is_some();
             related.extend(unrelated.extract_if(.., is_related));

@@ -1,18 +1,29 @@
-//! Takes what a damaged log lacks from other copies of it, which are called bases. This works alike for
-//! every format, and for each group.
+//! Takes what a damaged log lacks from other copies of it, which are called *bases*. This works alike
+//! for every format. A *replica* is one copy of the log of one group, that of the node or of a base.
 //!
-//! 1. `same_log` looks for a copy of the very same files, whose bytes the log's own checksums prove.
-//! 2. Otherwise `table` reads the node and the bases side by side, each as a `replica`.
-//! 3. `history` rejects the bases of other histories.
-//! 4. `proof` finds the entries that Raft's log matching proves, and `tail` those after the node's last.
-//! 5. `completed` makes a salvage of them, with the node's own term and vote.
+//! `opening` opens the node and its bases, and `run` applies these rules:
+//!
+//! 1. If a base is a copy of the very same files, its bytes replace the damaged bytes, provided that
+//!    the log's own checksums then fit (`same_log`). Usually nothing more is needed.
+//! 2. Otherwise each damaged group is completed with entries (`completed`). Its replicas (`replica`)
+//!    are read side by side into a `table`, after `placing` has found the indexes of entries that
+//!    store none.
+//! 3. A base is rejected if it contradicts the node or another base, or if nothing shows that it
+//!    shares the node's history (`history`).
+//! 4. An entry before the node's last one is taken if Raft's log matching leads to it from a later
+//!    entry (`proof`). Entries after the node's last one have stricter conditions (`tail`).
+//! 5. The term and the vote always remain the node's own.
+//! 6. If the end of the log stays open, the node may still continue with it if it has everything
+//!    that all other voters have (`coverage`).
+//!
+//! `report` records what was taken from each base, or why nothing was.
 
 mod completed;
 mod coverage;
 mod history;
+mod opening;
 mod placing;
 mod proof;
-mod ranges;
 mod replica;
 mod report;
 mod run;
@@ -21,23 +32,18 @@ mod table;
 mod tail;
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::backup;
-use crate::event::Observer;
 use crate::model::{GroupId, LogState};
-use crate::node::watching;
-use crate::source::{NamedSource, Unpacked};
 use crate::store::embedded::GroupLayout;
 use crate::store::redb::described::RecordedLayout;
 use crate::store::salvage::{Remnant, Salvage, Salvaged};
-use crate::store::{
-    DamagedStore, Format, Found, OpenError, OpenOptions, OpenStore, RedbSchema, Store, StoreError,
-};
-use crate::vfs::{Clock, Fs};
+use crate::store::{Format, RedbSchema, Store, StoreError};
+use crate::vfs::Fs;
 
 pub(crate) use coverage::Coverage;
+pub(crate) use opening::Opening;
 pub use report::{BaseUse, TakenEntries, Unused, UnusedKind};
 
 /// Backups, other nodes and converted logs that may have what a damaged log has lost.
@@ -51,7 +57,7 @@ impl fmt::Debug for Bases {
 }
 
 struct Base {
-    /// As the operator has named it.
+    /// The path that the operator gave.
     path: PathBuf,
     opened: Result<OpenBase, Unused>,
     /// Whether the node can be read only because this base has the same encoding.
@@ -59,9 +65,9 @@ struct Base {
 }
 
 struct OpenBase {
-    /// Shows the files of a backup.
+    /// For a backup, a file system that shows the files in it.
     fs: Arc<dyn Fs>,
-    /// Its log in `fs`.
+    /// The path of its log in `fs`.
     store: PathBuf,
     /// The id of its node, if a file records that.
     member: Option<String>,
@@ -80,166 +86,6 @@ enum BaseReader {
 enum Source<'s> {
     Salvage(&'s dyn Salvage),
     Store(&'s dyn Store),
-}
-
-/// Opens a damaged store together with its bases.
-#[derive(Clone, Copy)]
-pub(crate) struct Opening<'o> {
-    pub fs: &'o Arc<dyn Fs>,
-    pub clock: &'o dyn Clock,
-    pub options: &'o OpenOptions,
-    pub bases: &'o [PathBuf],
-    /// Where backups are unpacked.
-    pub scratch: &'o Path,
-}
-
-impl Opening<'_> {
-    /// A base that cannot be opened is no error here, and the repair reports why it was not used.
-    pub fn open(
-        self,
-        path: &Path,
-        observer: &mut dyn Observer,
-    ) -> Result<(DamagedStore, Bases), OpenError> {
-        let error = match self.open_damaged(self.fs, path, self.options, observer) {
-            Ok(damaged) => {
-                let bases = self.open_bases(Some(Source::Salvage(&*damaged.salvage)), observer)?;
-                return Ok((damaged, bases));
-            }
-            Err(error) => error,
-        };
-        let is_redb = error.description().is_some_and(|it| it.format == Format::Redb);
-        if !is_redb || error.is_locked() || self.options.redb != RedbSchema::default() {
-            return Err(error);
-        }
-        // The damage may hide the encoding of the entries, which a base shows.
-        let mut bases = self.open_bases(None, observer)?;
-        let shown = bases
-            .0
-            .iter_mut()
-            .find_map(|base| Some((base.opened.as_ref().ok()?.encoding()?, base)));
-        let Some((redb, base)) = shown else { return Err(error) };
-        base.shows_encoding = true;
-        let options = OpenOptions { redb, ..self.options.clone() };
-        Ok((self.open_damaged(self.fs, path, &options, observer).or(Err(error))?, bases))
-    }
-
-    fn open_damaged(
-        self,
-        fs: &Arc<dyn Fs>,
-        path: &Path,
-        options: &OpenOptions,
-        observer: &mut dyn Observer,
-    ) -> Result<DamagedStore, OpenError> {
-        watching(observer, |watch| DamagedStore::open(fs, self.clock, path, options, watch))
-    }
-
-    /// `own` is the node's log, if that is open.
-    fn open_bases(
-        self,
-        own: Option<Source<'_>>,
-        observer: &mut dyn Observer,
-    ) -> Result<Bases, StoreError> {
-        let mut bases = Vec::new();
-        for path in self.bases {
-            let opened = match self.open_base(path, own, observer) {
-                Ok(opened) => Ok(opened),
-                Err(Unopened::Unused(unused)) => Err(unused),
-                Err(Unopened::Stopped) => return Err(StoreError::Stopped),
-            };
-            bases.push(Base { path: path.clone(), opened, shows_encoding: false });
-        }
-        Ok(Bases(bases))
-    }
-
-    fn open_base(
-        self,
-        path: &Path,
-        own: Option<Source<'_>>,
-        observer: &mut dyn Observer,
-    ) -> Result<OpenBase, Unopened> {
-        let options = OpenOptions { format: None, live: false, ..self.options.clone() };
-        let source = NamedSource::stopped(self.fs, path, &options);
-        let NamedSource { fs, path, found } = match source.unpack(self.scratch, observer)? {
-            Unpacked::Files(source) => *source,
-            Unpacked::Node(mounted) => NamedSource::stopped(&mounted.fs, &mounted.path, &options),
-            Unpacked::Snapshot(_) => {
-                let why = "it is a saved snapshot, which has no entries";
-                return Err(Unopened::Unused(Unused::new(UnusedKind::NoEntries, why)));
-            }
-        };
-        let format = match found {
-            Ok(Found::Store(found)) => Some(found.format),
-            _ => None,
-        };
-        let opened = self.open_log(&fs, &path, &options, observer);
-        // Damage can hide the format of a base, and entries can be compared only if they are read alike.
-        let mut as_node = options.clone();
-        if format.is_none() && opened.is_err() {
-            as_node.format = own.map(Source::format);
-        }
-        let detected = opened.as_ref().ok().and_then(|it| it.source().in_redb());
-        if format.or(as_node.format) == Some(Format::Redb)
-            && let Some(redb) = own.and_then(Source::in_redb)
-            && detected.as_ref() != Some(&redb)
-        {
-            as_node.redb = redb;
-        }
-        if as_node.format.is_some() || as_node.redb != options.redb {
-            let alike = self.open_log(&fs, &path, &as_node, observer);
-            if alike.as_ref().is_ok_and(OpenBase::has_entries) {
-                return Ok(alike?);
-            }
-        }
-        Ok(opened?)
-    }
-
-    fn open_log(
-        self,
-        fs: &Arc<dyn Fs>,
-        path: &Path,
-        options: &OpenOptions,
-        observer: &mut dyn Observer,
-    ) -> Result<OpenBase, OpenError> {
-        let (reader, description) = match self.open_damaged(fs, path, options, observer) {
-            Ok(damaged) => (BaseReader::Salvage(damaged.salvage), damaged.description),
-            Err(error) if error.is_locked() => return Err(error),
-            Err(_) => {
-                let opened =
-                    watching(observer, |it| OpenStore::open(fs, self.clock, path, options, it))?;
-                (BaseReader::Store(opened.store), opened.description)
-            }
-        };
-        let member = description.ownership.and_then(|it| it.node);
-        let is_backup = !Arc::ptr_eq(fs, self.fs);
-        Ok(OpenBase { fs: Arc::clone(fs), store: description.store, member, is_backup, reader })
-    }
-}
-
-enum Unopened {
-    Unused(Unused),
-    Stopped,
-}
-
-impl From<OpenError> for Unopened {
-    fn from(error: OpenError) -> Unopened {
-        match error.other() {
-            Some(StoreError::Stopped) => Unopened::Stopped,
-            _ if error.is_locked() => Unopened::Unused(Unused::new(
-                UnusedKind::Unreadable,
-                "it is in use: stop its server, or give a live backup of it",
-            )),
-            _ => Unopened::Unused(Unused::unreadable(&error)),
-        }
-    }
-}
-
-impl From<backup::Error> for Unopened {
-    fn from(error: backup::Error) -> Unopened {
-        match error {
-            backup::Error::Cancelled => Unopened::Stopped,
-            error => Unopened::Unused(Unused::unreadable(&error)),
-        }
-    }
 }
 
 impl Bases {
@@ -263,24 +109,21 @@ impl Bases {
 }
 
 impl OpenBase {
-    /// `None` if damage may hide the encoding of this log too.
+    /// The options that read a redb file in the encoding of this log. `None` if damage may hide
+    /// the encoding of this log too.
     fn encoding(&self) -> Option<RedbSchema> {
-        match &self.reader {
-            BaseReader::Store(store)
-                if store.opening_findings().iter().any(|finding| finding.is_error()) =>
-            {
-                None
-            }
-            _ => self.source().in_redb(),
+        if let BaseReader::Store(store) = &self.reader
+            && store.opening_findings().iter().any(|finding| finding.is_error())
+        {
+            return None;
         }
+        self.source().in_redb()
     }
 
     fn has_entries(&self) -> bool {
-        match &self.reader {
-            BaseReader::Salvage(salvage) => salvage.has_entries(),
-            BaseReader::Store(_) => {
-                self.source().groups().iter().any(|it| self.source().state(it).bounds.is_some())
-            }
+        match self.source() {
+            Source::Salvage(salvage) => salvage.has_entries(),
+            store => store.groups().iter().any(|group| store.state(group).bounds.is_some()),
         }
     }
 

@@ -1,4 +1,9 @@
-//! Finds the indexes of entries that store none, and that damage has separated from the earlier entries.
+//! Finds the indexes of entries that store none, and that damage has separated from the earlier
+//! entries. These are called *unplaced*, and a salvage numbers them by their position.
+//!
+//! The commands that occur only once among them are searched for in all replicas. Each match implies
+//! an offset between position and index. The entries are placed if all matches imply the same offset,
+//! not counting offsets that would put them before the replica's last placed entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,9 +12,9 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 use crate::event::{Meter, Observer};
 use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::repair::bases::replica::Replica;
-use crate::store::StoreError;
+use crate::store::{Located, StoreError};
 
-/// So many of the entries without an index are looked for in the other replicas.
+/// At most this many of the unplaced commands are searched for.
 const SAMPLE_ENTRIES: usize = 1_024;
 
 fn digest(entry: &Entry) -> Option<u128> {
@@ -17,24 +22,23 @@ fn digest(entry: &Entry) -> Option<u128> {
         .then(|| xxh3_128_with_seed(entry.payload_bytes(), entry.term.0))
 }
 
-/// Places what it can. The entries that one replica gains may place those of another.
+/// Places the entries of as many replicas as possible. The entries that one replica gains may place
+/// those of another.
 pub(super) fn place_all(
     replicas: &mut [Replica<'_>],
     meter: &mut Meter,
     observer: &mut dyn Observer,
 ) -> Result<(), StoreError> {
-    let mut go_on = |entry: &Entry| {
+    let mut count_entry = |entry: &Entry| {
         meter.entry(entry.payload_bytes().len() as u64, observer).map_err(|_| StoreError::Stopped)
     };
     let mut has_placed = true;
     while std::mem::take(&mut has_placed) {
         for at in 0..replicas.len() {
-            let Some(replica) = replicas.get(at).filter(|it| it.reader.placed_after.is_none())
-            else {
-                continue;
-            };
-            if let Some((placement, replica)) =
-                find_place(replica, replicas, &mut go_on)?.zip(replicas.get_mut(at))
+            if let Some(replica) = replicas.get(at)
+                && replica.reader.placed_after.is_none()
+                && let Some(placement) = find_place(replica, replicas, &mut count_entry)?
+                && let Some(replica) = replicas.get_mut(at)
             {
                 replica.place(placement);
                 has_placed = true;
@@ -57,12 +61,13 @@ pub(super) struct Placement {
 fn find_place(
     replica: &Replica<'_>,
     all: &[Replica<'_>],
-    go_on: &mut dyn FnMut(&Entry) -> Result<(), StoreError>,
+    count_entry: &mut dyn FnMut(&Entry) -> Result<(), StoreError>,
 ) -> Result<Option<Placement>, StoreError> {
     // The position of each command among the unplaced entries; `None` for one that recurs.
-    let (mut sample, mut count) = (BTreeMap::new(), 0);
-    for entry in replica.reader.unplaced().flatten().map(|it| it.entry) {
-        go_on(&entry)?;
+    let mut sample = BTreeMap::new();
+    let mut count = 0;
+    for Located { entry, .. } in replica.reader.unplaced().flatten() {
+        count_entry(&entry)?;
         count = entry.index.0;
         let Some(digest) = digest(&entry) else { continue };
         if let Some(position) = sample.get_mut(&digest) {
@@ -74,14 +79,19 @@ fn find_place(
     if sample.is_empty() {
         return Ok(None);
     }
-    let last_placed = replica.reader.entries()?.flatten().last().map_or(0, |it| it.entry.index.0);
+    let last_placed =
+        replica.reader.entries()?.flatten().last().map_or(0, |last| last.entry.index.0);
     let mut offsets = BTreeSet::new();
-    for entries in all.iter().filter_map(|it| it.reader.entries().ok()) {
-        for entry in entries.map_while(Result::ok).map(|it| it.entry) {
-            go_on(&entry)?;
-            let position = digest(&entry).and_then(|it| *sample.get(&it)?);
-            let offset = position.and_then(|position| entry.index.0.checked_sub(position));
-            offsets.extend(offset.filter(|offset| *offset >= last_placed));
+    for entries in all.iter().filter_map(|other| other.reader.entries().ok()) {
+        for Located { entry, .. } in entries.map_while(Result::ok) {
+            count_entry(&entry)?;
+            if let Some(digest) = digest(&entry)
+                && let Some(&Some(position)) = sample.get(&digest)
+                && let Some(offset) = entry.index.0.checked_sub(position)
+                && offset >= last_placed
+            {
+                offsets.insert(offset);
+            }
             if offsets.len() > 1 {
                 return Ok(None);
             }

@@ -2,8 +2,20 @@
 //!
 //! - Two logs that have an entry with the same index and leader agree on all earlier entries.
 //! - A leader never replaces its own entries. So a log with one of them has all its earlier ones.
-
-use std::cmp::Reverse;
+//!
+//! The walk begins with a proven entry: an [`Anchor`], or else the node's last entry. In each row of
+//! the table, it then does the following:
+//!
+//! 1. A replica keeps the trust that it had in the row above (the later indexes), unless
+//!    it has a break here.
+//! 2. The replica with the most trust decides the leader of the row; in a tie, the earlier replica.
+//!    An entry from the leader of the lowest proven entry is proven too. The node's own entries are
+//!    at least assumed, and so are those from the leader of the lowest chosen entry.
+//! 3. If a proven entry contradicts a replica that was assumed, the assumed pieces directly above
+//!    are dropped.
+//! 4. The entries come from the soundest replica with that leader, but never from a broken copy in a
+//!    base.
+//! 5. Every replica with that leader gets the trust of the row. Those with another leader lose theirs.
 
 use crate::model::{IndexRange, LogIndex, Term};
 use crate::repair::bases::replica::OWN;
@@ -31,10 +43,10 @@ pub(super) struct Piece {
     pub witness: Option<usize>,
 }
 
-/// An entry of a base that needs no later entry as its proof.
-#[derive(Clone, Copy)]
+/// An entry that needs no later entry as its proof.
+#[derive(Clone, Copy, PartialEq)]
 pub(super) struct Anchor {
-    pub base: usize,
+    pub replica: usize,
     pub index: LogIndex,
 }
 
@@ -42,8 +54,8 @@ pub(super) struct Anchor {
 struct Link {
     replica: usize,
     trust: Trust,
-    /// Whether it parts from the node's readable entries. Another history may use the same terms, so only
-    /// an equal entry can then show that its side is the right one.
+    /// Whether the replica diverges from the node's readable entries. Another history may use the
+    /// same terms, so an equal leader then proves nothing, and only an equal entry does.
     is_diverged: bool,
 }
 
@@ -59,41 +71,37 @@ struct Walk<'t> {
     pieces: Vec<Piece>,
 }
 
-/// The pieces of the log in ascending order. `None` if the log of the `anchor` does not continue the node's.
-/// The logs up to the `assumed` entries fill what nothing else does.
+/// The pieces of the log in ascending order. `None` if the log of the `anchor` does not continue the
+/// node's log. Each of the `assumed` entries makes the log of its base assumed up to there.
 pub(super) fn pieces(
     table: &Table<'_>,
     anchor: Option<Anchor>,
     assumed: &[Anchor],
 ) -> Option<Vec<Piece>> {
-    let replicas = [OWN].into_iter().chain(table.bases());
+    let links = [OWN].into_iter().chain(table.bases()).map(|replica| Link {
+        replica,
+        trust: Trust::None,
+        is_diverged: table.kinship(OWN, replica).diverged > 0,
+    });
     let mut walk = Walk {
         table,
-        links: replicas
-            .map(|replica| Link {
-                replica,
-                trust: Trust::None,
-                is_diverged: table.kinship(OWN, replica).diverged > 0,
-            })
-            .collect(),
+        links: links.collect(),
         proven_leader: None,
         chosen_leader: None,
-        are_terms_reliable: !terms_may_fall(&table.replica(OWN).remnant.state),
+        are_terms_reliable: !terms_may_fall(&table.own().remnant.state),
         pieces: Vec::new(),
     };
-    let own_last = table.end_of(OWN).map(|(_, index)| index);
+    let own_last = table.last_index(OWN);
+    let start = anchor.or(own_last.map(|index| Anchor { replica: OWN, index }));
     for row in table.rows.iter().rev() {
         let last = row.range.last();
         for link in &mut walk.links {
-            let is_start = match anchor {
-                Some(anchor) => anchor.base == link.replica && anchor.index == last,
-                None => link.replica == OWN && own_last == Some(last),
-            };
+            let here = Anchor { replica: link.replica, index: last };
             if table.replica(link.replica).breaks.contains(&last) {
                 link.trust = Trust::None;
-            } else if is_start {
+            } else if start == Some(here) {
                 link.trust = Trust::Proven;
-            } else if assumed.iter().any(|it| it.base == link.replica && it.index == last) {
+            } else if assumed.contains(&here) {
                 link.trust = link.trust.max(Trust::Assumed);
             }
         }
@@ -107,46 +115,48 @@ pub(super) fn pieces(
 }
 
 impl<'t> Walk<'t> {
+    /// The replicas that have entries in `row`.
+    fn cells(&self, row: &'t Row) -> impl Iterator<Item = (&Link, &'t Cell)> + Clone {
+        self.links.iter().filter_map(|link| Some((link, row.cell(link.replica)?)))
+    }
+
     fn trust_in(&self, link: &Link, cell: &Cell) -> Trust {
         // A log whose terms raftlog cannot read has 0 everywhere.
-        let leader = (self.are_terms_reliable && !link.is_diverged && cell.leader.term > Term(0))
-            .then_some(&cell.leader);
-        if leader.is_some() && leader == self.proven_leader {
+        let is_leader_known =
+            self.are_terms_reliable && !link.is_diverged && cell.leader.term > Term(0);
+        let leader = Some(&cell.leader);
+        if is_leader_known && leader == self.proven_leader {
             Trust::Proven
-        } else if link.replica == OWN || (leader.is_some() && leader == self.chosen_leader) {
+        } else if link.replica == OWN || (is_leader_known && leader == self.chosen_leader) {
             link.trust.max(Trust::Assumed)
         } else {
             link.trust
         }
     }
 
+    /// Applies steps 2 to 5 to `row`.
     fn choose(&mut self, row: &'t Row) {
-        let cells = || self.links.iter().filter_map(|link| Some((link, row.cell(link.replica)?)));
-        let trusted = cells().map(|(link, cell)| (self.trust_in(link, cell), &cell.leader));
-        let best = trusted.min_by_key(|(trust, _)| Reverse(*trust));
-        let Some((trust, leader)) = best.filter(|(trust, _)| *trust > Trust::None) else { return };
-        let is_refuted = |(link, cell): (&Link, &Cell)| {
-            cell.leader != *leader && link.trust == Trust::Assumed && trust == Trust::Proven
-        };
-        if cells().any(is_refuted) {
+        let mut trust = Trust::None;
+        let mut most_trusted = None;
+        for (link, cell) in self.cells(row) {
+            let trust_in_cell = self.trust_in(link, cell);
+            if trust_in_cell > trust {
+                trust = trust_in_cell;
+                most_trusted = Some(cell);
+            }
+        }
+        let Some(Cell { leader, .. }) = most_trusted else { return };
+
+        let refutes_assumption = trust == Trust::Proven
+            && self
+                .cells(row)
+                .any(|(link, cell)| link.trust == Trust::Assumed && cell.leader != *leader);
+        if refutes_assumption {
             // The assumed entries above continue an entry that was replaced.
             while self.pieces.pop_if(|piece| piece.trust == Trust::Assumed).is_some() {}
         }
-        let copies = cells().map(|(link, cell)| (link.replica, cell));
-        let copies = copies.filter(|(replica, cell)| {
-            cell.leader == *leader && (*replica == OWN || cell.soundness < Soundness::Broken)
-        });
-        if let Some((replica, cell)) = copies.clone().min_by_key(|(_, cell)| cell.soundness) {
-            let mut equal = copies.filter(|(at, it)| *at != replica && it.same_as == cell.same_as);
-            let witness = equal.next().map(|(at, _)| at);
-            self.pieces.push(Piece {
-                range: row.range,
-                replica,
-                term: leader.term,
-                trust,
-                witness,
-            });
-        }
+        self.pieces.extend(self.soundest_piece(row, leader, trust));
+
         for link in &mut self.links {
             if let Some(cell) = row.cell(link.replica) {
                 link.trust = if cell.leader == *leader { trust } else { Trust::None };
@@ -158,11 +168,27 @@ impl<'t> Walk<'t> {
         }
     }
 
+    /// The soundest copy of the entries of `leader` in `row`. In a tie, the node's own is preferred.
+    fn soundest_piece(&self, row: &'t Row, leader: &Leader, trust: Trust) -> Option<Piece> {
+        let mut copies = self.cells(row).filter(|(link, cell)| {
+            cell.leader == *leader && (link.replica == OWN || cell.soundness < Soundness::Broken)
+        });
+        let (chosen, soundest) = copies.clone().min_by_key(|(_, cell)| cell.soundness)?;
+        let replica = chosen.replica;
+        let equal =
+            copies.find(|(link, cell)| link.replica != replica && cell.same_as == soundest.same_as);
+        let witness = equal.map(|(link, _)| link.replica);
+        Some(Piece { range: row.range, replica, term: leader.term, trust, witness })
+    }
+
     /// Whether the proof includes the node's last entries, which are in `row`, or may replace them.
+    /// They may be replaced only if they end in a break.
     fn has_joined_node(&self, row: &Row) -> bool {
         let is_included = self.links.first().is_some_and(|own| own.trust == Trust::Proven);
-        let is_replaced =
-            self.pieces.last().is_some_and(|it| it.range == row.range && it.replica != OWN);
-        is_included || (is_replaced && self.table.replica(OWN).breaks.contains(&row.range.last()))
+        let is_replaced = self
+            .pieces
+            .last()
+            .is_some_and(|piece| piece.range == row.range && piece.replica != OWN);
+        is_included || (is_replaced && self.table.own().breaks.contains(&row.range.last()))
     }
 }

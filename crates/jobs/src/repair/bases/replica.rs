@@ -1,11 +1,15 @@
 //! One copy of the log of one group: that of the node, or that of a base.
+//!
+//! A *break* is an entry that is not known to belong to the same log as the next readable entry,
+//! for example because a lost record may have replaced it. So Raft's log matching does not
+//! reach across a break.
 
 use std::collections::BTreeSet;
 
 use crate::model::{GroupId, IndexRange, LogId, LogIndex};
 use crate::repair::bases::Source;
 use crate::repair::bases::placing::Placement;
-use crate::repair::bases::ranges::IndexSet;
+use crate::repair::ranges::IndexSet;
 use crate::repair::zeros;
 use crate::store::salvage::Remnant;
 use crate::store::servers::{EntryCheck, Soundness};
@@ -29,9 +33,11 @@ pub(super) struct Replica<'s> {
     pub reader: Reader<'s>,
     fs: &'s dyn Fs,
     pub remnant: Remnant,
+    /// Every index that is known to be lost. Some of them may be readable all the same.
     pub missing: IndexSet,
+    /// The entries that no checksum confirms, although the format has checksums.
     pub unverified: IndexSet,
-    /// The entries that are not known to belong to the same log as the next readable entry.
+    /// Those of `remnant`, and those that are found while the table is read.
     pub breaks: BTreeSet<LogIndex>,
 }
 
@@ -70,7 +76,8 @@ impl<'s> Replica<'s> {
         &self.reader.group
     }
 
-    /// Adds a break after its `last` entry if a later leader may have replaced that in the lost end.
+    /// Makes the `last` entry a break if a later leader may have replaced it in the lost end of the
+    /// log.
     pub fn end_with(&mut self, last: LogId) {
         let format = self.format();
         let Remnant { state, salvaged, breaks, .. } = &mut self.remnant;
@@ -82,7 +89,7 @@ impl<'s> Replica<'s> {
         }
     }
 
-    /// Its commit index, unless that may be meant for lost entries which replaced readable ones.
+    /// The commit index, unless it may refer to lost entries that have replaced readable ones.
     pub fn sure_commit(&self) -> Option<LogIndex> {
         if self.breaks.is_empty() { self.remnant.state.hard.commit } else { None }
     }
@@ -94,8 +101,9 @@ impl<'s> Replica<'s> {
         check: Option<EntryCheck>,
         is_outvoted: bool,
     ) -> Soundness {
-        let (format, entry) = (self.format(), &located.entry);
-        if self.unverified.overlaps(IndexRange::single(entry.index)) {
+        let format = self.format();
+        let entry = &located.entry;
+        if self.unverified.contains(entry.index) {
             return Soundness::Doubtful;
         }
         if zeros::has_checksums(format) {
@@ -104,7 +112,7 @@ impl<'s> Replica<'s> {
         if zeros::has_zeroed_sector(self.fs, format, located).unwrap_or(true) {
             return Soundness::Broken;
         }
-        let of_request = check.map_or(Soundness::Sound, |it| it.soundness(entry));
+        let of_request = check.map_or(Soundness::Sound, |check| check.soundness(entry));
         if is_outvoted || zeros::has_long_zeros(entry.payload_bytes()) {
             return of_request.max(Soundness::Doubtful);
         }
@@ -141,7 +149,7 @@ impl<'s> Reader<'s> {
                 located.entry.index.0 = located.entry.index.0.saturating_add(offset.0);
                 located
             };
-            entries = Box::new(entries.chain(self.unplaced().map(move |it| it.map(place))));
+            entries = Box::new(entries.chain(self.unplaced().map(move |read| read.map(place))));
         }
         let mut last = None;
         Ok(Box::new(entries.filter(move |read| match read {

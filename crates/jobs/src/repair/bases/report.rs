@@ -118,10 +118,12 @@ impl BaseUse {
         }
     }
 
+    /// Records that the new log has the entries in `range` from this base.
     pub(super) fn take(&mut self, group: &GroupId, range: IndexRange) {
         self.unused = None;
         self.entries += range.count();
-        let (first, last) = (range.first(), range.last());
+        let first = range.first();
+        let last = range.last();
         if let Some(known) = self.taken.last_mut()
             && known.group.as_deref() == group.name()
             && known.last.next() == Some(first)
@@ -134,8 +136,8 @@ impl BaseUse {
 
     /// Withdraws the entries of `group` that are not among those `kept`.
     pub(super) fn keep_only(&mut self, group: Option<&str>, kept: Option<IndexRange>) {
-        let is_dropped = |it: &mut TakenEntries| {
-            it.group.as_deref() == group && !kept.is_some_and(|kept| kept.contains(it.first))
+        let is_dropped = |taken: &mut TakenEntries| {
+            taken.group.as_deref() == group && !kept.is_some_and(|kept| kept.contains(taken.first))
         };
         for dropped in self.taken.extract_if(.., is_dropped) {
             self.entries -= dropped.last.0 - dropped.first.0 + 1;
@@ -146,12 +148,14 @@ impl BaseUse {
         }
     }
 
+    /// Records that this base confirms the node's own entries in `range`.
     pub(super) fn confirm(&mut self, range: IndexRange) {
         self.unused = None;
         self.confirmed += range.count();
     }
 
-    /// Records why one group has not used the base.
+    /// Records why one group has not used the base. This has no effect if the base was used, or if
+    /// a reason of the same or a later [`UnusedKind`] is already known.
     pub(super) fn pass_over(&mut self, unused: Unused) {
         if self.unused.as_ref().is_some_and(|known| known.kind < unused.kind) {
             self.unused = Some(unused);

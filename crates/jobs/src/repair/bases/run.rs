@@ -1,7 +1,7 @@
-//! Runs a repair on the salvage that its bases have completed.
+//! Runs a repair with bases: first with the bytes of a copy of the same files, and then, if that
+//! is not enough, with the entries of all bases.
 
 use crate::event::Observer;
-use crate::model::IndexRange;
 use crate::node::check_snapshots;
 use crate::repair::bases::completed::{Completion, Role};
 use crate::repair::bases::same_log::Restored;
@@ -20,9 +20,11 @@ impl Request<'_> {
         let Some(restored) = Restored::of(job, &self.description.store, bases, observer)? else {
             return self.complete(bases, bases.uses(), job, observer);
         };
-        let (fs, salvage) = (&restored.fs, restored.store.salvage.as_ref());
+        let fs = &restored.fs;
+        let salvage = restored.store.salvage.as_ref();
         let request = Request { salvage, is_completed: true, ..*self };
-        // No later checksum proves the bytes of a torn end, so only its entries can be taken.
+        // No later checksum proves the bytes of a torn end, so only its entries can be taken. A
+        // survivor takes the later entries of the bases in any case.
         if self.is_survivor || zeros::may_hide_entries_at_end(fs.as_ref(), salvage) {
             let job = Job { salvage, fs, target: job.target.clone(), ..*job };
             return request.complete(bases, restored.uses, &job, observer);
@@ -32,7 +34,8 @@ impl Request<'_> {
         Ok(repaired)
     }
 
-    /// Takes entries from the `bases`, and adds them to the `uses` so far.
+    /// Takes entries from the `bases`, and runs the repair. `uses` has what the bases have
+    /// supplied so far.
     fn complete(
         &self,
         bases: &Bases,
@@ -40,7 +43,6 @@ impl Request<'_> {
         job: &Job<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Repaired, Error> {
-        let Job { fs, clock, target, .. } = job;
         let snapshots = check_snapshots(self.snapshots, Level::Full, observer)?;
         let check = self.entry_check(job);
         let complete = |role, observer: &mut dyn Observer| {
@@ -49,47 +51,27 @@ impl Request<'_> {
         let role = if self.is_survivor { Role::Survivor } else { Role::Member };
         let mut completion = complete(role, observer)?;
         if completion.depends_on_voters && !self.is_survivor {
-            // The entries from the bases may show other voters.
+            // The entries from the bases may show other voters, so a dry run on the completed log
+            // decides whether the node is a sole voter.
             let if_alone = complete(Role::SoleVoter, observer)?;
-            let plan = Request { salvage: &if_alone.revised, dry_run: true, ..*self };
-            if plan.copy(fs, *clock, target.clone(), observer)?.voters == Voters::Sole {
+            let request = Request { salvage: &if_alone.revised, ..*self };
+            if request.plan(job, observer)?.voters == Voters::Sole {
                 completion = if_alone;
             }
         }
-        let Completion { revised, mut uses, coverage, groups_only_in_bases, .. } = completion;
+        let Completion { revised, uses, coverage, groups_only_in_bases, .. } = completion;
         let request = Request {
             salvage: &revised,
             is_completed: self.is_completed || !revised.groups.is_empty(),
             coverage,
             ..*self
         };
-        let mut repaired = request.run(fs, *clock, target.clone(), observer)?;
-        // The log of a sole voter ends before its first remaining hole.
-        for group in repaired.repair.groups.iter().filter(|it| it.holes_total > 0) {
-            let kept =
-                group.first_index.zip(group.last_index).and_then(|(a, b)| IndexRange::new(a, b));
-            uses.iter_mut().for_each(|it| it.keep_only(group.group.as_deref(), kept));
-        }
+        let mut repaired = request.run(job.fs, job.clock, job.target.clone(), observer)?;
         repaired.account.needs_bases |= bases.0.iter().any(|base| base.shows_encoding);
-        // The result may rest on the comparison alone.
-        if repaired.account.needs_bases && uses.iter().all(|it| it.unused.is_some()) {
-            for used in &mut uses {
-                used.unused.take_if(|it| it.kind == UnusedKind::NotNeeded);
-            }
-        }
-        if repaired.repair.misses_entries()
-            && repaired.losses().entries
-            && !repaired.account.needs_bases
-        {
-            let why = "it has none of the entries that are still missing";
-            for used in &mut uses {
-                used.pass_over(Unused::new(UnusedKind::NoEntries, why));
-            }
-        }
+        repaired.account.bases = final_uses(uses, &repaired);
         // A write from which a base has supplied entries may also have held a vote.
-        repaired.account.torn_end |=
-            repaired.repair.open_end && zeros::may_hide_entries_at_end(fs.as_ref(), self.salvage);
-        repaired.account.bases = uses;
+        repaired.account.torn_end |= repaired.repair.open_end
+            && zeros::may_hide_entries_at_end(job.fs.as_ref(), self.salvage);
         repaired.account.groups_only_in_bases = groups_only_in_bases;
         Ok(repaired)
     }
@@ -99,9 +81,34 @@ impl Request<'_> {
         if zeros::has_checksums(self.salvage.format()) {
             return None;
         }
-        let (path, options) = (&self.description.store, OpenOptions::default());
+        let path = &self.description.store;
+        let options = OpenOptions::default();
         let opened = OpenStore::open(job.fs, job.clock, path, &options, &mut unwatched).ok()?;
         let server = opened.description.server()?;
         EntryCheck::of(&server, opened.store.as_ref())
     }
+}
+
+/// Corrects the report on the bases, now that the result of the repair is known.
+fn final_uses(mut uses: Vec<BaseUse>, repaired: &Repaired) -> Vec<BaseUse> {
+    let Repaired { repair, account, .. } = repaired;
+    // The log of a sole voter ends before its first remaining hole.
+    for group in repair.groups.iter().filter(|group| group.holes_total > 0) {
+        for used in &mut uses {
+            used.keep_only(group.group.as_deref(), group.bounds());
+        }
+    }
+    // The result may depend on a comparison with the bases, although they have supplied nothing.
+    if account.needs_bases && uses.iter().all(|used| used.unused.is_some()) {
+        for used in &mut uses {
+            used.unused.take_if(|unused| unused.kind == UnusedKind::NotNeeded);
+        }
+    }
+    if !account.needs_bases && repair.misses_entries() && repaired.losses().entries {
+        let why = "it has none of the entries that are still missing";
+        for used in &mut uses {
+            used.pass_over(Unused::new(UnusedKind::NoEntries, why));
+        }
+    }
+    uses
 }

@@ -43,19 +43,24 @@ impl Restored {
     ) -> Result<Option<Restored>, Error> {
         let format = job.salvage.format();
         let options = OpenOptions { format: Some(format), ..OpenOptions::default() };
-        for (at, base) in bases.opened().filter(|(_, it)| it.source().format() == format) {
+        for (at, base) in bases.opened().filter(|(_, base)| base.source().format() == format) {
+            // The overlay keeps all writes in memory, so the node's files do not change.
             let fs: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(job.fs)));
             let mut damage = job.salvage.enclosed_damage();
-            let (mut replaced, mut restored_bytes, mut held_bytes) = (Vec::new(), 0, 0);
+            let mut replaced = Vec::new();
+            let mut restored_bytes = 0;
+            let mut held_bytes = 0;
             for _ in 0..ROUNDS {
+                // A base that cannot be read, or that changes no byte, is of no use.
                 let Ok(bytes @ 1..) = replace(fs.as_ref(), &mut damage, base, &mut held_bytes)
                 else {
                     break;
                 };
                 restored_bytes += bytes;
                 replaced.append(&mut damage);
-                let opened =
-                    watching(observer, |it| DamagedStore::open(&fs, job.clock, path, &options, it));
+                let opened = watching(observer, |watch| {
+                    DamagedStore::open(&fs, job.clock, path, &options, watch)
+                });
                 let store = match opened {
                     Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
                         return Err(Error::Cancelled);
@@ -64,14 +69,16 @@ impl Restored {
                     Ok(store) => store,
                 };
                 if !is_intact(store.salvage.as_ref(), job.salvage) {
-                    // Other damage may be an intact frame of the node that refutes the base.
+                    // The next round replaces only missing files. Any other damage may be an intact
+                    // frame of the node that refutes the base.
                     damage = store.salvage.enclosed_damage();
                     damage.retain(|place| fs.metadata(&place.file).is_err());
                     continue;
                 }
                 let mut uses = bases.uses();
                 if let Some(used) = uses.get_mut(at) {
-                    (used.restored_bytes, used.unused) = (restored_bytes, None);
+                    used.restored_bytes = restored_bytes;
+                    used.unused = None;
                     list_entries(store.salvage.as_ref(), &replaced, used, observer)?;
                 }
                 return Ok(Some(Restored { fs, store, uses }));
@@ -81,6 +88,7 @@ impl Restored {
     }
 }
 
+/// A length of 0 stands for the rest of the file.
 fn end_of(place: &Place) -> u64 {
     if place.len_bytes == 0 { u64::MAX } else { place.offset_bytes.saturating_add(place.len_bytes) }
 }
@@ -107,7 +115,8 @@ fn replace(
         if end_of(place) >= to.size()? {
             place.len_bytes = 0;
         }
-        let (mut offset, end) = (place.offset_bytes, end_of(place).min(from.size()?));
+        let mut offset = place.offset_bytes;
+        let end = end_of(place).min(from.size()?);
         if to.size()? < end {
             to.set_size(end)?;
         }
@@ -136,21 +145,22 @@ fn replace(
 fn is_intact(restored: &dyn Salvage, damaged: &dyn Salvage) -> bool {
     let groups = damaged.groups();
     let faults = groups.iter().flat_map(|group| &damaged.salvaged(group).dropped);
-    let torn = Vec::from_iter(faults.filter(|it| it.code == Code::TORN_WRITE).map(|it| &it.place));
-    let are_groups_intact =
-        restored.groups().iter().map(|group| restored.salvaged(group)).all(|it| {
-            it.state == StateOrigin::Newest
-                && it.missing.is_empty()
-                && it.open_end.is_none()
-                && it
-                    .dropped
-                    .iter()
-                    .all(|it| it.code == Code::TORN_WRITE && torn.contains(&&it.place))
+    let torn = Vec::from_iter(faults.filter(|fault| fault.code == Code::TORN_WRITE));
+    let are_groups_intact = restored.groups().iter().all(|group| {
+        let salvaged = restored.salvaged(group);
+        let has_only_known_tears = salvaged.dropped.iter().all(|fault| {
+            fault.code == Code::TORN_WRITE && torn.iter().any(|known| known.place == fault.place)
         });
+        salvaged.state == StateOrigin::Newest
+            && salvaged.missing.is_empty()
+            && salvaged.open_end.is_none()
+            && has_only_known_tears
+    });
     // A further correction would make a record fit that the node has not written.
-    are_groups_intact && restored.mended().iter().all(|it| damaged.mended().contains(it))
+    are_groups_intact && restored.mended().iter().all(|place| damaged.mended().contains(place))
 }
 
+/// Reports the entries that begin in the replaced `damage` as taken from the base.
 fn list_entries(
     restored: &dyn Salvage,
     damage: &[Place],
@@ -158,8 +168,10 @@ fn list_entries(
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
     let was_damaged = |place: &Place| {
-        let contains = |it: &Place| (it.offset_bytes..end_of(it)).contains(&place.offset_bytes);
-        damage.iter().any(|it| contains(it) && it.file == place.file)
+        damage.iter().any(|damaged| {
+            (damaged.offset_bytes..end_of(damaged)).contains(&place.offset_bytes)
+                && damaged.file == place.file
+        })
     };
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
     for group in restored.groups() {

@@ -1,14 +1,18 @@
-//! Reads the replicas of a group side by side, and records where they agree. The table grows with the
-//! terms and the holes, not with the entries.
+//! Reads the replicas of a group side by side, and records where they agree.
+//!
+//! The table has a column for each replica, and a row for each range of indexes in which the
+//! replicas relate to each other in the same way. So it grows with the terms and the holes, not with
+//! the entries. While it is read, a base is rejected if it cannot be read, or if a conversion has
+//! dropped parts of its entries. All bases are rejected if the table becomes too large.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::event::{Meter, Observer};
 use crate::model::{Candidate, Entry, EntryKind, IndexRange, LogId, LogIndex, Term, TimeForm};
 use crate::node::MembershipReader;
-use crate::repair::bases::ranges::{IndexSet, between};
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::{Unused, UnusedKind};
+use crate::repair::ranges::{IndexSet, between};
 use crate::store::embedded::GroupLayout;
 use crate::store::relation::has_same_contents;
 use crate::store::servers::{EntryCheck, Soundness};
@@ -28,7 +32,8 @@ pub(super) struct Leader {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Cell {
     pub leader: Leader,
-    /// The first replica with equal entries.
+    /// The first replica with equal entries, which may be this one. Two cells of a row have equal
+    /// entries if this field is equal.
     pub same_as: usize,
     /// Checked only where the node lacks the entries, or the replicas differ.
     pub soundness: Soundness,
@@ -38,7 +43,8 @@ pub(super) struct Cell {
 pub(super) struct Row {
     pub range: IndexRange,
     cells: Vec<Option<Cell>>,
-    /// Whether two clusters are unlikely to agree here. They do on the empty entries of new leaders.
+    /// Whether two clusters are unlikely to agree here. Unrelated clusters do agree on the empty
+    /// entries of new leaders, for example.
     pub is_distinctive: bool,
 }
 
@@ -52,8 +58,8 @@ pub(super) struct Table<'s> {
     pub replicas: Vec<Replica<'s>>,
     /// In ascending order.
     pub rows: Vec<Row>,
-    /// Why each replica must not be used, if there is a reason.
-    pub rejections: Vec<Option<Unused>>,
+    /// The bases that must not be used, by their positions, with the reason for each.
+    pub rejections: BTreeMap<usize, Unused>,
     /// The form of the node's newest append time.
     pub time_form: Option<TimeForm>,
     /// Whether an entry of the node has a note.
@@ -77,28 +83,39 @@ impl<'s> Table<'s> {
         meter: &mut Meter,
         observer: &mut dyn Observer,
     ) -> Result<Table<'s>, StoreError> {
-        let layout = replicas.iter().find_map(|it| GroupLayout::of(&it.remnant.state));
+        let layout = replicas.iter().find_map(|replica| GroupLayout::of(&replica.remnant.state));
         let mut cursors = Vec::new();
         for replica in &replicas {
-            cuts.extend(replica.breaks.iter().copied().chain(replica.remnant.state.hard.commit));
+            cuts.extend(&replica.breaks);
+            cuts.extend(replica.remnant.state.hard.commit);
             for range in &replica.unverified.0 {
-                cuts.extend(range.first().previous().into_iter().chain([range.last()]));
+                cuts.extend(range.first().previous());
+                cuts.insert(range.last());
             }
+            // `advance` handles an error in opening the entries like an error in reading them.
             let entries = replica.reader.entries();
             let entries = entries.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))));
             cursors.push(Cursor { entries, next: None, previous: None });
         }
-        let rejections = vec![None; replicas.len()];
-        let mut table =
-            Table { replicas, rows: Vec::new(), rejections, time_form: None, has_notes: false };
+        let mut table = Table {
+            replicas,
+            rows: Vec::new(),
+            rejections: BTreeMap::new(),
+            time_form: None,
+            has_notes: false,
+        };
         while let Some(index) = table.advance(&mut cursors)? {
-            let take = |cursor: &mut Cursor<'_>| cursor.next.take_if(|it| it.entry.index == index);
-            let found = Vec::from_iter(cursors.iter_mut().map(take));
-            let bytes = found.iter().flatten().map(|it| it.entry.payload_bytes().len() as u64);
-            meter.entry(bytes.sum(), observer).map_err(|_| StoreError::Stopped)?;
+            let found = Vec::from_iter(
+                cursors
+                    .iter_mut()
+                    .map(|cursor| cursor.next.take_if(|next| next.entry.index == index)),
+            );
+            let entries = found.iter().flatten().map(|located| &located.entry);
+            let bytes = entries.clone().map(|entry| entry.payload_bytes().len() as u64).sum();
+            meter.entry(bytes, observer).map_err(|_| StoreError::Stopped)?;
             let mut cells = table.cells_of(&found, &mut cursors, layout.as_ref());
             table.examine(&found, &mut cells, check);
-            let is_distinctive = found.iter().flatten().all(|it| is_distinctive(&it.entry));
+            let is_distinctive = entries.clone().all(is_distinctive);
             table.add(Row { range: IndexRange::single(index), cells, is_distinctive }, &cuts);
             if table.rows.len() * table.replicas.len() > CELLS_MAX {
                 let why = "the logs differ or change their term in too many places to be compared";
@@ -118,8 +135,7 @@ impl<'s> Table<'s> {
 
     /// The positions of the bases that are not rejected.
     pub fn bases(&self) -> Vec<usize> {
-        let all = self.rejections.iter().enumerate();
-        all.filter(|(at, it)| *at != OWN && it.is_none()).map(|(at, _)| at).collect()
+        (OWN + 1..self.replicas.len()).filter(|base| !self.rejections.contains_key(base)).collect()
     }
 
     #[allow(clippy::indexing_slicing, reason = "every position is that of a replica")]
@@ -127,10 +143,14 @@ impl<'s> Table<'s> {
         &self.replicas[at]
     }
 
-    pub fn reject(&mut self, replica: usize, why: Unused) {
-        if let Some(rejection) = self.rejections.get_mut(replica) {
-            rejection.get_or_insert(why);
-        }
+    /// The node's replica.
+    pub fn own(&self) -> &Replica<'s> {
+        self.replica(OWN)
+    }
+
+    /// If `base` is already rejected, the first reason is kept.
+    pub fn reject(&mut self, base: usize, why: Unused) {
+        self.rejections.entry(base).or_insert(why);
     }
 
     /// The entries of `replica` in ascending order.
@@ -147,21 +167,33 @@ impl<'s> Table<'s> {
         self.column(replica).next_back().map(|(range, cell)| (cell.leader.term, range.last()))
     }
 
+    pub fn last_term(&self, replica: usize) -> Option<Term> {
+        Some(self.end_of(replica)?.0)
+    }
+
+    pub fn last_index(&self, replica: usize) -> Option<LogIndex> {
+        Some(self.end_of(replica)?.1)
+    }
+
     /// Reads ahead in each replica, and returns the lowest unread index.
     fn advance(&mut self, cursors: &mut [Cursor<'_>]) -> Result<Option<LogIndex>, StoreError> {
-        for (at, cursor) in cursors.iter_mut().enumerate().filter(|(_, it)| it.next.is_none()) {
+        for (at, cursor) in
+            cursors.iter_mut().enumerate().filter(|(_, cursor)| cursor.next.is_none())
+        {
             match cursor.entries.next().transpose() {
                 Ok(next) => cursor.next = next,
                 Err(error) if at == OWN => return Err(error),
                 Err(error) => self.reject(at, Unused::unreadable(&error)),
             }
             if cursor.next.is_none() {
+                // Do not read this replica again after its end or an error.
                 cursor.entries = Box::new(std::iter::empty());
             }
         }
-        Ok(cursors.iter().filter_map(|it| Some(it.next.as_ref()?.entry.index)).min())
+        Ok(cursors.iter().filter_map(|cursor| Some(cursor.next.as_ref()?.entry.index)).min())
     }
 
+    /// Compares the entries that the replicas have at one index.
     fn cells_of(
         &mut self,
         found: &[Option<Located>],
@@ -170,16 +202,17 @@ impl<'s> Table<'s> {
     ) -> Vec<Option<Cell>> {
         let mut cells: Vec<Option<Cell>> = Vec::with_capacity(found.len());
         for ((located, cursor), replica) in found.iter().zip(cursors).zip(&mut self.replicas) {
-            let cell = located.as_ref().map(|Located { entry, .. }| {
-                let leader = cursor.leader_of(entry, replica, layout);
-                let is_equal = |(other, cell): (&Option<Located>, &Option<Cell>)| {
-                    cell.as_ref().is_some_and(|it| it.leader == leader)
-                        && other.as_ref().is_some_and(|it| are_equal(entry, &it.entry, replica))
-                };
-                let same_as = found.iter().zip(&cells).position(is_equal).unwrap_or(cells.len());
-                Cell { leader, same_as, soundness: Soundness::Sound }
+            let Some(Located { entry, .. }) = located else {
+                cells.push(None);
+                continue;
+            };
+            let leader = cursor.leader_of(entry, replica, layout);
+            let first_equal = found.iter().zip(&cells).position(|(other, cell)| {
+                cell.as_ref().is_some_and(|cell| cell.leader == leader)
+                    && other.as_ref().is_some_and(|other| are_equal(entry, &other.entry, replica))
             });
-            cells.push(cell);
+            let same_as = first_equal.unwrap_or(cells.len());
+            cells.push(Some(Cell { leader, same_as, soundness: Soundness::Sound }));
         }
         cells
     }
@@ -191,22 +224,22 @@ impl<'s> Table<'s> {
         cells: &mut [Option<Cell>],
         check: Option<EntryCheck>,
     ) {
-        let own = found.get(OWN).and_then(|it| Some(&it.as_ref()?.entry));
+        let own = found.get(OWN).and_then(|own| Some(&own.as_ref()?.entry));
         if let Some(Entry { extra, .. }) = own {
             self.has_notes |= !extra.note.is_empty();
-            self.time_form = extra.appended_at.instant().map(|it| it.form).or(self.time_form);
+            self.time_form = extra.appended_at.instant().map(|time| time.form).or(self.time_form);
         }
         let mut versions = cells.iter().flatten().map(|cell| cell.same_as);
         let first = versions.next();
         let are_different = versions.any(|version| Some(version) != first);
         let majority = if are_different { self.majority(cells).cloned() } else { None };
-        let own_format = self.replica(OWN).format();
+        let own_format = self.own().format();
         for (at, (located, cell)) in found.iter().zip(cells).enumerate() {
             let Some((located, cell)) = located.as_ref().zip(cell.as_mut()) else { continue };
             if own.is_none() || are_different {
-                let is_outvoted = majority
-                    .as_ref()
-                    .is_some_and(|it| it.leader == cell.leader && it.same_as != cell.same_as);
+                let is_outvoted = majority.as_ref().is_some_and(|winner| {
+                    winner.leader == cell.leader && winner.same_as != cell.same_as
+                });
                 let soundness = self.replica(at).soundness(located, check, is_outvoted);
                 // A mere doubt only decides between two versions.
                 if are_different || soundness == Soundness::Broken {
@@ -224,19 +257,20 @@ impl<'s> Table<'s> {
     /// A cell that more than half of the `cells` are equal to. A node and its backup have the same damage,
     /// so it takes two different members to outvote the node.
     fn majority<'c>(&self, cells: &'c [Option<Cell>]) -> Option<&'c Cell> {
-        let all = || {
-            cells
-                .iter()
-                .zip(&self.replicas)
-                .filter_map(|(cell, it)| Some((cell.as_ref()?, it.member)))
-        };
-        all().map(|(cell, _)| cell).find(|cell| {
-            let equal = || all().filter(|(it, _)| it.same_as == cell.same_as);
-            let members = BTreeSet::from_iter(equal().filter_map(|(_, member)| member));
-            2 * equal().count() > all().count() && (cell.same_as == OWN || members.len() > 1)
-        })
+        let copies = cells.iter().zip(&self.replicas);
+        let copies = copies.filter_map(|(cell, replica)| Some((cell.as_ref()?, replica.member)));
+        for (cell, _) in copies.clone() {
+            let equal = copies.clone().filter(|(other, _)| other.same_as == cell.same_as);
+            let members = BTreeSet::from_iter(equal.clone().filter_map(|(_, member)| member));
+            let is_majority = 2 * equal.count() > copies.clone().count();
+            if is_majority && (cell.same_as == OWN || members.len() > 1) {
+                return Some(cell);
+            }
+        }
+        None
     }
 
+    /// Extends the last row by `row` if they are alike, and otherwise appends `row`.
     fn add(&mut self, row: Row, cuts: &BTreeSet<LogIndex>) {
         if let Some(last) = self.rows.last_mut()
             && last.range.last().next() == Some(row.range.first())
@@ -260,7 +294,8 @@ impl Cursor<'_> {
         replica: &mut Replica<'_>,
         layout: Option<&GroupLayout>,
     ) -> Leader {
-        // Each leader begins with an entry that is no command.
+        // Each leader begins with an entry that is not a command. So a command that directly
+        // follows an entry of the same term has the same leader.
         if let Some((index, leader)) = &mut self.previous
             && index.next() == Some(entry.index)
             && leader.term == entry.term
@@ -269,14 +304,15 @@ impl Cursor<'_> {
             *index = entry.index;
             return leader.clone();
         }
-        let leader = Leader { term: entry.term, node: layout.and_then(|it| it.leader_of(entry)) };
+        let leader =
+            Leader { term: entry.term, node: layout.and_then(|layout| layout.leader_of(entry)) };
         if let Some((index, earlier)) = self.previous.replace((entry.index, leader.clone()))
             && earlier != leader
         {
-            // A gap that is no damage comes from a leader's snapshot, which replaces all earlier entries.
+            // A gap that is not damage comes from a leader's snapshot, which replaces all earlier entries.
             let gap = between(Some(index), Some(entry.index));
             let follows_snapshot = gap.is_some_and(|gap| !replica.missing.overlaps(gap));
-            if follows_snapshot || replica.unverified.overlaps(IndexRange::single(index)) {
+            if follows_snapshot || replica.unverified.contains(index) {
                 replica.breaks.insert(index);
             }
         }
@@ -289,25 +325,31 @@ fn is_bootstrap(entry: &Entry) -> bool {
     entry.index.0 == 0 || (entry.index.0 == 1 && entry.kind != EntryKind::Command)
 }
 
+/// See [`Row::is_distinctive`].
 fn is_distinctive(entry: &Entry) -> bool {
     let has_data = entry.kind == EntryKind::Command && !entry.payload_bytes().is_empty();
     !is_bootstrap(entry) && (has_data || entry.extra.appended_at.instant().is_some())
 }
 
-/// `one` is from `replica`.
+/// Whether two entries count as the same. Bootstrap entries may differ between the nodes of one
+/// cluster. `one` is from `replica`.
 fn are_equal(one: &Entry, other: &Entry, replica: &Replica<'_>) -> bool {
     has_same_contents(one, other)
-        || (is_bootstrap(one) && is_bootstrap(other) && !found_other_clusters(one, other, replica))
+        || (is_bootstrap(one)
+            && is_bootstrap(other)
+            && !are_of_different_clusters(one, other, replica))
 }
 
-/// Whether two bootstrap entries have no member in common, although they should. They need not if each node
-/// has listed only itself.
-fn found_other_clusters(one: &Entry, other: &Entry, replica: &Replica<'_>) -> bool {
+/// Whether two bootstrap entries have no member in common, although they should. They need not have
+/// one if a node has listed only itself.
+fn are_of_different_clusters(one: &Entry, other: &Entry, replica: &Replica<'_>) -> bool {
     let reader = MembershipReader::new(replica.format(), &replica.remnant.state);
     let Some((one, other)) = reader.read(one).zip(reader.read(other)) else { return false };
-    let addresses = BTreeMap::from_iter(other.servers.iter().map(|it| (&it.id, &it.address)));
-    let shares_id = one.servers.iter().any(|it| addresses.contains_key(&it.id));
-    let shares_member = one.servers.iter().any(|it| addresses.get(&it.id) == Some(&&it.address));
+    let addresses =
+        BTreeMap::from_iter(other.servers.iter().map(|server| (&server.id, &server.address)));
+    let shares_id = one.servers.iter().any(|server| addresses.contains_key(&server.id));
+    let shares_member =
+        one.servers.iter().any(|server| addresses.get(&server.id) == Some(&&server.address));
     !shares_member && (shares_id || one.servers.len().min(other.servers.len()) > 1)
 }
 

@@ -1,6 +1,17 @@
 //! Chooses the entries after the node's last readable one. No later entry proves them, and a base may end
 //! in entries that were never committed. The node would apply those if its commit index covers them.
 //!
+//! 1. A base can continue the log only if the node's last entry is in doubt, and if the base does
+//!    not diverge too much from the node. The base with the most recent log is tried first.
+//! 2. Its *anchor* is its last entry that is committed, or that is from the node's current leader
+//!    or a later one. Every entry qualifies for a sole voter, and in the log from which the node's
+//!    was converted. A break never qualifies.
+//! 3. `proof` must lead from the anchor back to the node's last entry.
+//! 4. The log ends before the first entry that follows a hole, that lies beyond the node's known
+//!    end, or whose term is later than the node's, unless that term is lost or can be raised.
+//!
+//! If no base passes, the proof begins at the node's own last entry.
+//!
 //! If the node has lost its newest term too, its log may get uncommitted entries of the term
 //! before, which the next leader replaces.
 
@@ -9,7 +20,7 @@ use std::cmp::Reverse;
 use crate::model::{Code, LogIndex, Term};
 use crate::repair::bases::proof::{self, Anchor, Piece};
 use crate::repair::bases::replica::{OWN, Replica};
-use crate::repair::bases::table::{Leader, Table};
+use crate::repair::bases::table::Table;
 use crate::store::Format;
 use crate::store::salvage::StateOrigin;
 use crate::store::servers::is_hashicorp_log;
@@ -31,16 +42,16 @@ pub(super) struct End {
 /// The last entry that the node has committed or applied.
 fn last_needed(own: &Replica<'_>) -> Option<LogIndex> {
     let remnant = &own.remnant;
-    let applied = remnant.salvaged.odd.iter().filter(|it| it.code == Code::STATE_MISMATCH);
-    let applied = applied.filter_map(|it| it.index).max().max(remnant.applied);
-    applied.max(remnant.state.hard.commit).filter(|it| *it > LogIndex(0))
+    let mismatches = remnant.salvaged.odd.iter().filter(|fault| fault.code == Code::STATE_MISMATCH);
+    let applied = mismatches.filter_map(|fault| fault.index).max().max(remnant.applied);
+    applied.max(remnant.state.hard.commit).filter(|index| *index > LogIndex(0))
 }
 
 impl End {
     /// `is_torn` says that the log ends in an incomplete write, which may have been acknowledged.
     pub fn of(table: &Table<'_>, covered: Option<LogIndex>, is_torn: bool) -> End {
-        let own = table.replica(OWN);
-        let (last_term, last) = table.end_of(OWN).unzip();
+        let own = table.own();
+        let last = table.last_index(OWN);
         let listed = last.max(own.missing.last());
         let is_short = last_needed(own) > listed.max(covered);
         End {
@@ -48,7 +59,7 @@ impl End {
             readable: last.max(covered),
             known: if is_short { last_needed(own) } else { listed },
             is_open: is_short || is_torn || own.remnant.salvaged.open_end.is_some(),
-            term: own.remnant.state.hard.term.max(last_term).unwrap_or_default(),
+            term: own.remnant.state.hard.term.max(table.last_term(OWN)).unwrap_or_default(),
         }
     }
 
@@ -59,50 +70,56 @@ impl End {
 
     /// Whether Raft allows only one entry at each index between `readable` and `known`.
     pub fn is_determined(&self, table: &Table<'_>) -> bool {
-        let remnant = &table.replica(OWN).remnant;
+        let remnant = &table.own().remnant;
         let has_one_term = remnant.salvaged.state <= StateOrigin::Unproven
-            && table.end_of(OWN).is_some_and(|(term, _)| Some(term) == remnant.state.hard.term);
+            && table.last_term(OWN).is_some_and(|term| Some(term) == remnant.state.hard.term);
         let has_original = table.bases().into_iter().any(|base| self.is_original(table, base));
         !self.is_open && (has_one_term || has_original || self.known <= remnant.state.hard.commit)
     }
 
     /// Whether the node's FastLog was converted from `base`, and has not changed since.
     fn is_original(&self, table: &Table<'_>, base: usize) -> bool {
-        let (own, other) = (table.replica(OWN), table.replica(base));
-        let (state, other_state) = (&own.remnant.state, &other.remnant.state);
+        let own = table.own();
+        let other = table.replica(base);
         own.format() == Format::FastLog
             && other.format() != Format::FastLog
             && !self.is_open
-            && (&state.schema, &state.hard) == (&other_state.schema, &other_state.hard)
-            && table.end_of(base).map(|(_, index)| index) == self.known
+            && own.remnant.state.schema == other.remnant.state.schema
+            && own.remnant.state.hard == other.remnant.state.hard
+            && table.last_index(base) == self.known
     }
 
     /// Whether the node's own last entry may not be the last of its log.
     fn is_in_doubt(&self, table: &Table<'_>) -> bool {
-        let last = table.end_of(OWN).map(|(_, index)| index);
-        let may_be_replaced = last.is_some_and(|it| table.replica(OWN).breaks.contains(&it));
+        let last = table.last_index(OWN);
+        let may_be_replaced = last.is_some_and(|last| table.own().breaks.contains(&last));
         self.is_open || self.known > last || may_be_replaced
     }
 
     /// The longest log that the node can have, in ascending pieces.
     pub fn pieces(&self, table: &Table<'_>, is_sole_voter: bool) -> Vec<Piece> {
-        let own_last = table.end_of(OWN).map(|(_, index)| index);
-        let mut bases = if self.is_in_doubt(table) { table.bases() } else { Vec::new() };
-        // Nobody replaces the entries of a sole voter, and a log that mostly differs is of another history.
-        bases.retain(|base| {
-            let kinship = table.kinship(OWN, *base);
-            kinship.diverged <= if is_sole_voter { 0 } else { kinship.agreed }
-        });
-        bases.sort_by_key(|base| Reverse(table.end_of(*base)));
-        let anchors = bases.into_iter().filter_map(|base| self.anchor(table, base, is_sole_voter));
-        let anchors = anchors.filter(|anchor| Some(anchor.index) >= own_last);
+        let own_last = table.last_index(OWN);
         let assumed = if is_sole_voter { self.ends_in_holes(table) } else { Vec::new() };
-        let logs = anchors.filter_map(|anchor| proof::pieces(table, Some(anchor), &assumed));
-        let last_of = |pieces: &Vec<Piece>| pieces.last().map(|piece| piece.range.last());
+        let mut bases = if self.is_in_doubt(table) { table.bases() } else { Vec::new() };
         // Only the most recent log counts, because it has replaced the ends of the others.
-        let mut logs = logs.map(|pieces| self.shortened(table, pieces));
-        let best = logs.find(|pieces| last_of(pieces) >= own_last);
-        best.or_else(|| proof::pieces(table, None, &assumed)).unwrap_or_default()
+        bases.sort_by_key(|base| Reverse(table.end_of(*base)));
+        for base in bases {
+            // No leader replaces the entries of a sole voter. For any other node, a log that mostly
+            // differs is from another history.
+            let kinship = table.kinship(OWN, base);
+            let diverged_max = if is_sole_voter { 0 } else { kinship.agreed };
+            if kinship.diverged <= diverged_max
+                && let Some(anchor) = self.anchor(table, base, is_sole_voter)
+                && Some(anchor.index) >= own_last
+                && let Some(pieces) = proof::pieces(table, Some(anchor), &assumed)
+            {
+                let pieces = self.shortened(table, pieces);
+                if pieces.last().map(|piece| piece.range.last()) >= own_last {
+                    return pieces;
+                }
+            }
+        }
+        proof::pieces(table, None, &assumed).unwrap_or_default()
     }
 
     /// The last entries of the bases that end inside a hole. A sole voter would lose everything from the
@@ -114,51 +131,58 @@ impl End {
             let is_needed = index < next.first()
                 && Some(index) > self.covered
                 && table.kinship(OWN, base).diverged == 0;
-            (is_needed && term <= cell.leader.term).then_some(Anchor { base, index })
+            (is_needed && term <= cell.leader.term).then_some(Anchor { replica: base, index })
         };
         table.bases().into_iter().filter_map(end_in_hole).collect()
     }
 
     /// The last entry of `base` up to which its log has everything that the node knows to be committed.
     fn anchor(&self, table: &Table<'_>, base: usize, is_sole_voter: bool) -> Option<Anchor> {
-        let (own, other) = (&table.replica(OWN).remnant.state, table.replica(base));
+        let own = &table.own().remnant.state;
+        let other = table.replica(base);
         let voted_for = own.hard.vote.as_ref().and_then(|vote| vote.candidate.as_ref());
-        let is_current = |leader: &Leader| {
-            let is_same_node = leader.node.as_ref().zip(voted_for).is_none_or(|(a, b)| a == b);
-            leader.term > self.term
-                || (leader.term == self.term && self.term > Term(0) && is_same_node)
-        };
-        let mut rows = table.column(base).rev();
-        let (range, _) = rows.find(|(range, cell)| {
-            let (index, term) = (range.last(), cell.leader.term);
+        // No other leader replaces the entries of a sole voter.
+        let accepts_any_entry = is_sole_voter || self.is_original(table, base);
+        for (range, cell) in table.column(base).rev() {
+            let index = range.last();
+            let term = cell.leader.term;
             let is_committed = Some(index) <= other.sure_commit()
                 || own.committed_id().is_some_and(|id| id.term == term && index <= id.index);
-            // No other leader replaces the entries of a sole voter.
-            !other.breaks.contains(&index)
-                && (is_sole_voter
-                    || self.is_original(table, base)
-                    || is_committed
-                    || is_current(&cell.leader))
-        })?;
-        Some(Anchor { base, index: range.last() })
+            // In openraft, several nodes can lead one term in turn.
+            let is_same_node = cell
+                .leader
+                .node
+                .as_ref()
+                .zip(voted_for)
+                .is_none_or(|(leader, voted)| leader == voted);
+            let is_current =
+                term > self.term || (term == self.term && term > Term(0) && is_same_node);
+            if !other.breaks.contains(&index) && (accepts_any_entry || is_committed || is_current) {
+                return Some(Anchor { replica: base, index });
+            }
+        }
+        None
     }
 
     /// `pieces` without the entries that the node cannot have had, or that a hole separates from its own.
-    fn shortened(&self, table: &Table<'_>, mut pieces: Vec<Piece>) -> Vec<Piece> {
-        let (remnant, format) = (&table.replica(OWN).remnant, table.replica(OWN).format());
-        // The term is never taken from a base. But a lost one is no limit, and `term.rs` raises an old one.
+    fn shortened(&self, table: &Table<'_>, pieces: Vec<Piece>) -> Vec<Piece> {
+        let remnant = &table.own().remnant;
+        // The current term is never taken from a base, so no entry may have a later term. The
+        // exceptions are a lost term, and an outdated term that `term.rs` raises.
         let can_raise_term = remnant.salvaged.state >= StateOrigin::CommitBefore
-            && is_hashicorp_log(format, &remnant.state);
+            && is_hashicorp_log(table.own().format(), &remnant.state);
         let takes_any_term = remnant.state.hard.term.is_none() || can_raise_term;
         let mut reached = self.readable;
-        let usable = pieces.iter().take_while(|piece| {
-            let follows = reached.is_none() || piece.range.first().previous() <= reached;
+        let mut usable = Vec::new();
+        for piece in pieces {
+            let follows_hole = reached.is_some() && piece.range.first().previous() > reached;
+            let is_too_new = piece.term > self.term && !takes_any_term;
+            if follows_hole || is_too_new || piece.range.last() > self.limit() {
+                break;
+            }
             reached = reached.max(Some(piece.range.last()));
-            follows
-                && piece.range.last() <= self.limit()
-                && (takes_any_term || piece.term <= self.term)
-        });
-        pieces.truncate(usable.count());
-        pieces
+            usable.push(piece);
+        }
+        usable
     }
 }

@@ -7,7 +7,7 @@ use crate::repair::bases::proof::Piece;
 use crate::repair::bases::replica::{OWN, Reader};
 use crate::repair::bases::table::Table;
 use crate::store::codec::convert_append_time;
-use crate::store::{Entries, Format, Located, Profile, StoreError};
+use crate::store::{Entries, Format, Profile, StoreError};
 
 pub(super) struct Merge<'s> {
     /// The replicas that have a piece.
@@ -37,16 +37,21 @@ impl<'s> Merge<'s> {
             readers.insert(*replica, (reader.source.format(), reader.entries()?));
         }
         let indexes = self.pieces.clone().into_iter().flat_map(|piece| {
-            (piece.range.first().0..=piece.range.last().0).map(move |it| (LogIndex(it), piece))
+            (piece.range.first().0..=piece.range.last().0)
+                .map(move |index| (LogIndex(index), piece))
         });
         let form = self.form;
         Ok(Box::new(indexes.map(move |(index, piece)| {
             let (format, reader) = readers.get_mut(&piece.replica).ok_or_else(|| gone(index))?;
-            let found = reader.find(|it| !it.as_ref().is_ok_and(|it| it.entry.index < index));
-            let is_chosen = |it: &Located| it.entry.index == index && it.entry.term == piece.term;
-            let mut located = found.transpose()?.filter(is_chosen).ok_or_else(|| gone(index))?;
+            // Skip the earlier entries, but not an error.
+            let next =
+                reader.find(|read| !matches!(read, Ok(located) if located.entry.index < index));
+            let mut located = next.ok_or_else(|| gone(index))??;
+            if located.entry.index != index || located.entry.term != piece.term {
+                return Err(gone(index));
+            }
             if piece.replica != OWN {
-                // That place is not in the node's files.
+                // The place of this entry is not in the node's files.
                 located.place = None;
                 form.adapt(&mut located.entry, *format);
             }
@@ -55,6 +60,7 @@ impl<'s> Merge<'s> {
     }
 }
 
+/// The error for an entry that is no longer what the table has recorded.
 fn gone(index: LogIndex) -> StoreError {
     let found = "an entry has changed in the node or in a base during the repair".to_owned();
     Finding::new(Code::DAMAGE, FaultKind::Note { found }).at_index(index).into()

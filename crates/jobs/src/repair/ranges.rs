@@ -12,7 +12,7 @@ pub(super) fn after(last: Option<LogIndex>) -> Option<IndexRange> {
     IndexRange::new(first, IndexRange::ALL.last())
 }
 
-/// The indexes strictly between the two.
+/// The indexes strictly between `before` and `next`. Without `before`, they begin at 0.
 pub(super) fn between(before: Option<LogIndex>, next: Option<LogIndex>) -> Option<IndexRange> {
     IndexRange::new(after(before)?.first(), next?.previous()?)
 }
@@ -41,14 +41,23 @@ impl IndexSet {
         self.0.last().map(|range| range.last())
     }
 
-    /// Its indexes in `range`.
+    /// The range from the first to the last index.
+    pub fn bounds(&self) -> Option<IndexRange> {
+        IndexRange::new(self.first()?, self.last()?)
+    }
+
+    /// The parts of the set that lie in `range`.
     pub fn within(&self, range: IndexRange) -> impl Iterator<Item = IndexRange> {
-        let before = self.0.partition_point(|it| it.last() < range.first());
-        self.0.iter().skip(before).map_while(move |it| it.intersection(range))
+        let before = self.0.partition_point(|part| part.last() < range.first());
+        self.0.iter().skip(before).map_while(move |part| part.intersection(range))
     }
 
     pub fn overlaps(&self, range: IndexRange) -> bool {
         self.within(range).next().is_some()
+    }
+
+    pub fn contains(&self, index: LogIndex) -> bool {
+        self.overlaps(IndexRange::single(index))
     }
 
     pub fn without(&self, other: &IndexSet) -> IndexSet {
@@ -59,7 +68,7 @@ impl IndexSet {
                 rest.extend(between(before, Some(removed.first())));
                 before = Some(removed.last());
             }
-            rest.extend(after(before).and_then(|it| it.intersection(*range)));
+            rest.extend(after(before).and_then(|tail| tail.intersection(*range)));
         }
         IndexSet(rest)
     }
