@@ -35,9 +35,10 @@ impl Digits {
         let (form, padded_to) = match (form, of) {
             (None, Type::Unsigned(width) | Type::Signed(width)) => (Number::Little(*width), 0),
             (None, _) => (Number::Decimal, 0),
-            (Some(padding), _) if padding.starts_with('0') => {
-                (Number::Decimal, padding.parse().ok().filter(|it| *it <= Digits::PADDING_MAX)?)
-            }
+            (Some(padding), _) if padding.starts_with('0') => (
+                Number::Decimal,
+                padding.parse().ok().filter(|digits| *digits <= Digits::PADDING_MAX)?,
+            ),
             (Some(form), _) => (Number::named(form)?, 0),
         };
         Some(Digits { form, padded_to })
@@ -98,7 +99,10 @@ impl KeyPattern {
         let types = member_types(of);
         let texts: Vec<&str> = text.splitn(types.len(), ',').collect();
         let members = texts.iter().zip(types).map(|(text, of)| parts(text, of));
-        let members = members.collect::<Option<Vec<_>>>().filter(|it| it.len() == types.len())?;
+        let members: Vec<_> = members.collect::<Option<_>>()?;
+        if members.len() != types.len() {
+            return None;
+        }
         Some(KeyPattern { of: of.clone(), members })
     }
 
@@ -171,12 +175,14 @@ fn parts(text: &str, of: &Type) -> Option<Vec<Part>> {
     if is_integer && let Ok(number) = text.parse() {
         return Some(vec![Part::Literal(Number::Little(of.width()?).write(number)?)]);
     }
-    let (mut parts, mut rest) = (Vec::new(), text);
+    let mut parts = Vec::new();
+    let mut rest = text;
     while !rest.is_empty() {
         let (part, after) = match rest.strip_prefix('{') {
-            Some(inside) => inside
-                .split_once('}')
-                .and_then(|(it, after)| Some((placeholder(it, of)?, after)))?,
+            Some(inside) => {
+                let (name, after) = inside.split_once('}')?;
+                (placeholder(name, of)?, after)
+            }
             None if is_integer => return None,
             None => {
                 let (literal, after) = rest.split_at(rest.find('{').unwrap_or(rest.len()));
@@ -193,7 +199,9 @@ fn parts(text: &str, of: &Type) -> Option<Vec<Part>> {
 }
 
 fn placeholder(inside: &str, of: &Type) -> Option<Part> {
-    let (name, form) = inside.split_once(':').map_or((inside, None), |(name, it)| (name, Some(it)));
+    let mut words = inside.splitn(2, ':');
+    let name = words.next()?;
+    let form = words.next();
     match (name, form, of) {
         ("index", ..) => Digits::named(form, of).map(Part::Index),
         ("group", None, Type::Text | Type::Bytes(_) | Type::Vec) => Some(Part::GroupName),
@@ -219,7 +227,7 @@ fn read_parts<'k>(parts: &[Part], mut rest: &'k [u8], key: &mut Key<'k>) -> Opti
             (Part::GroupName, next) => {
                 let len = match next {
                     Some(Part::Literal(end)) => {
-                        rest.windows(end.len()).rposition(|it| it == end)?
+                        rest.windows(end.len()).rposition(|bytes| bytes == end)?
                     }
                     _ => rest.len(),
                 };
@@ -235,9 +243,8 @@ fn read_parts<'k>(parts: &[Part], mut rest: &'k [u8], key: &mut Key<'k>) -> Opti
 /// `bytes` as a literal of a pattern.
 pub fn literal(bytes: &[u8]) -> String {
     let is_plain = |byte: u8| (byte.is_ascii_graphic() || byte == b' ') && !b"{},".contains(&byte);
-    let shown = |byte: &u8| match is_plain(*byte) {
-        true => char::from(*byte).to_string(),
-        false => format!("{{0x{byte:02x}}}"),
+    let shown = |byte: &u8| {
+        if is_plain(*byte) { char::from(*byte).to_string() } else { format!("{{0x{byte:02x}}}") }
     };
     bytes.iter().map(shown).collect()
 }

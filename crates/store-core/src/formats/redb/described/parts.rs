@@ -41,8 +41,7 @@ impl<'b> Part<'b> {
         let fills_row =
             |field: &&Field| !field.is_named() && field.extent(row) == Some(0..row.len());
         let may_be_tree = row.len() <= BYTES_MAX && !fields.iter().any(fills_row);
-        let syntax = Syntax::ALL.into_iter().filter(|_| may_be_tree).find(is_tree);
-        if let Some(syntax) = syntax {
+        if may_be_tree && let Some(syntax) = Syntax::ALL.into_iter().find(is_tree) {
             let mut parts = Vec::new();
             add_members(syntax, row, &mut Vec::new(), &mut parts);
             let is_described = |part: &Part<'_>| {
@@ -141,7 +140,8 @@ impl<'b> Part<'b> {
         let is_in = |form: Number, is_plausible: bool| {
             form.write(number.into()).is_some_and(|wanted| {
                 *bytes == *wanted
-                    || is_plausible && bytes.windows(wanted.len().max(1)).any(|it| *it == *wanted)
+                    || is_plausible
+                        && bytes.windows(wanted.len().max(1)).any(|window| *window == *wanted)
             })
         };
         let is_short = !is_text && bytes.len() <= SHORT_BYTES_MAX;
@@ -197,6 +197,7 @@ pub fn with_number(old: &[u8], is_old: &dyn Fn(u64) -> bool, new: u64) -> Option
         whole.and_then(|(number, _)| u64::try_from(number).ok()).is_some_and(is_old)
     };
     let mut written = [Decimal, Big(8), Little(8)].into_iter().filter(is_form);
-    let form = written.next().filter(|_| written.next().is_none())?;
-    form.write(new.into())
+    let form = written.next()?;
+    let is_ambiguous = written.next().is_some();
+    if is_ambiguous { None } else { form.write(new.into()) }
 }

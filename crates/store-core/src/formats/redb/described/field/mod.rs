@@ -148,7 +148,8 @@ impl Step {
             }
             (Step::Length(form), _) => {
                 let (len, start) = form.read(bytes)?;
-                moved(start).filter(|_| len == (bytes.len() - start) as u128)
+                let rest = bytes.get(start..)?;
+                if len == rest.len() as u128 { moved(start) } else { None }
             }
             (Step::Plain(form), _) => form.read(bytes),
             (Step::Optional(form), Some((1, rest))) => {
@@ -165,7 +166,8 @@ const UNTYPED: &Type = &Type::Bytes(None);
 /// The type and the content of a member of a tuple.
 pub fn member<'t, 'b>(of: &'t Type, bytes: &'b [u8], at: usize) -> Option<(&'t Type, &'b [u8])> {
     let Type::Tuple(tuple) = of else { return None };
-    let (member, stored) = (tuple.members.get(at)?, *tuple.split(bytes)?.get(at)?);
+    let member = tuple.members.get(at)?;
+    let stored = *tuple.split(bytes)?.get(at)?;
     Some((member, stored.get(member.content(stored)?)?))
 }
 
@@ -193,13 +195,14 @@ impl Field {
     /// that a new record can be written field by field. `None` if the value does not fit, or if an
     /// `Option` or an object around the field is absent.
     fn write(&self, of: &Type, bytes: &[u8], value: &Value<'_>) -> Option<Vec<u8>> {
-        let ((last, leading), value) = (self.steps.split_last()?, self.stored(value)?);
+        let (last, leading) = self.steps.split_last()?;
+        let value = self.stored(value)?;
         edit(leading, of, bytes, &|_, bytes| last.put(bytes, &value))
     }
 
     /// `value`, or the number that stands for it if it is [`Value::None`].
     fn stored<'v>(&self, value: &Value<'v>) -> Option<Value<'v>> {
-        Some(match (value, self.none.filter(|it| *it != Field::NULL), self.steps.last()) {
+        Some(match (value, self.none.filter(|none| *none != Field::NULL), self.steps.last()) {
             (Value::None, Some(none), Some(Step::Plain(Form::Rest))) => {
                 Value::Bytes(vec![u8::try_from(none).ok()?].into())
             }
@@ -214,12 +217,20 @@ impl Field {
         matches!(self.steps.last(), Some(Step::Path(_, path)) if path.last().is_some_and(is_name))
     }
 
+    /// Whether the whole row is a protobuf message, and this is one of its fields.
+    pub fn is_protobuf(&self) -> bool {
+        matches!(self.steps[..], [Step::Protobuf(_)])
+    }
+
+    /// The form of the value, unless a path locates it.
+    pub fn form(&self) -> Option<Form> {
+        let (Step::Plain(form) | Step::Optional(form)) = self.steps.last()? else { return None };
+        Some(*form)
+    }
+
     /// Whether no value has shown the form of this field yet.
     pub fn has_unknown_form(&self) -> bool {
-        matches!(
-            self.steps.last(),
-            Some(Step::Plain(Form::Unknown) | Step::Optional(Form::Unknown))
-        )
+        self.form() == Some(Form::Unknown)
     }
 
     /// A field that can be neither read nor written.
@@ -240,7 +251,7 @@ impl Field {
             Reached::Place(rest) => Some(bytes.len() - rest.len()),
             Reached::Absent(_, tag) => Some(bytes.len() - tag.get(1..)?.len()),
         };
-        let moves = leading.iter().take_while(|it| matches!(it, Step::Skip(_) | Step::End(_)));
+        let moves = leading.iter().take_while(|step| matches!(step, Step::Skip(_) | Step::End(_)));
         let start = offset(leading.get(..moves.count())?)?;
         if self.steps.iter().any(|step| matches!(step, Step::Member(_) | Step::Protobuf(_))) {
             return Some(start..bytes.len());
@@ -255,18 +266,16 @@ impl Field {
 
     /// The field with bincode 2's numbers in place of varints. Below 128 they are the same.
     pub fn in_bincode(&self) -> Field {
-        let number = |it: Number| if it == Number::Varint { Number::Bincode } else { it };
-        let form = |form: &Form| match *form {
-            Form::Number(it) => Form::Number(number(it)),
-            Form::Text(it) => Form::Text(number(it)),
-            other => other,
-        };
-        let step = |step: &Step| match step {
-            Step::Plain(it) => Step::Plain(form(it)),
-            Step::Optional(it) => Step::Optional(form(it)),
-            other => other.clone(),
-        };
-        Field { steps: self.steps.iter().map(step).collect(), none: self.none }
+        let mut field = self.clone();
+        for step in &mut field.steps {
+            if let Step::Plain(form) | Step::Optional(form) = step
+                && let Form::Number(number) | Form::Text(number) = form
+                && *number == Number::Varint
+            {
+                *number = Number::Bincode;
+            }
+        }
+        field
     }
 }
 
@@ -321,11 +330,11 @@ fn edit(steps: &[Step], of: &Type, bytes: &[u8], change: Edit<'_>) -> Option<Vec
     let edited = match steps.split_first() {
         None => change(of, bytes)?,
         Some((Step::Member(at), rest)) => {
-            let (Type::Tuple(tuple), (own, old)) = (of, member(of, bytes, *at)?) else {
-                return None;
-            };
+            let Type::Tuple(tuple) = of else { return None };
+            let (own, old) = member(of, bytes, *at)?;
             let new = edit(rest, own, old, change)?;
-            let (new, mut members) = (own.stored(&new)?, tuple.split(bytes)?);
+            let new = own.stored(&new)?;
+            let mut members = tuple.split(bytes)?;
             *members.get_mut(*at)? = &new;
             tuple.join(&members)?
         }

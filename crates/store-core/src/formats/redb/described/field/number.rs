@@ -24,7 +24,8 @@ const VARINT_BYTES_MAX: usize = 19;
 
 impl Number {
     pub fn named(name: &str) -> Option<Number> {
-        let fixed = WIDTHS.into_iter().flat_map(|it| [Number::Little(it), Number::Big(it)]);
+        let fixed =
+            WIDTHS.into_iter().flat_map(|width| [Number::Little(width), Number::Big(width)]);
         let mut all = fixed.chain([Number::Varint, Number::Bincode, Number::Decimal]);
         all.find(|number| number.to_string() == name)
     }
@@ -45,7 +46,8 @@ impl Number {
             Number::Big(width) => Some((bytes.get(..width)?.iter().fold(0, append), width)),
             Number::Varint => {
                 let len = bytes.iter().take(VARINT_BYTES_MAX).position(|byte| *byte < 0x80)? + 1;
-                let digits = bytes.get(..len).filter(|it| len == 1 || it.last() != Some(&0))?;
+                let digits =
+                    bytes.get(..len).filter(|digits| len == 1 || digits.last() != Some(&0))?;
                 let number = digits.iter().rev().try_fold(0u128, |number, byte| {
                     Some(number.checked_mul(0x80)? | u128::from(byte & 0x7f))
                 });
@@ -69,8 +71,9 @@ impl Number {
             }
             Number::Big(width) => Number::Little(width).write(number)?.into_iter().rev().collect(),
             Number::Varint => {
-                let rests =
-                    std::iter::successors(Some(number), |it| Some(it >> 7).filter(|it| *it > 0));
+                let rests = std::iter::successors(Some(number), |rest| {
+                    Some(rest >> 7).filter(|rest| *rest > 0)
+                });
                 let byte = |rest: u128| u8::try_from(rest & 0x7f | u128::from(rest > 0x7f) << 7);
                 rests.map(byte).collect::<Result<_, _>>().ok()?
             }

@@ -68,7 +68,8 @@ impl Record {
         if self.fields.values().all(|field| !field.steps.contains(&Step::Some)) {
             return Cow::Borrowed(self);
         }
-        let (mut record, mut is_certain) = (self.clone(), true);
+        let mut record = self.clone();
+        let mut is_certain = true;
         for field in record.fields.values_mut() {
             for depth in 0..field.steps.len() {
                 let Some((count, is_proven)) = self.skipped_at(field, depth) else { continue };
@@ -94,7 +95,7 @@ impl Record {
     fn fields_after(&self, tag: &[Step]) -> Vec<(Role, &Field, &[Step])> {
         let all = self.fields.iter();
         let mut found: Vec<_> =
-            all.filter_map(|(role, it)| Some((*role, it, it.split_at(tag)?.1))).collect();
+            all.filter_map(|(role, field)| Some((*role, field, field.split_at(tag)?.1))).collect();
         found.sort_by_cached_key(|(.., rest)| position(rest));
         found
     }
@@ -116,8 +117,8 @@ impl Record {
             return None;
         }
         // An Option may also be around the whole record, or around the vote and the commit index.
-        let may_enclose =
-            rest.first().is_some_and(|it| !it.is_tag()) && (depth == 0 || family.is_term_or_vote());
+        let may_enclose = rest.first().is_some_and(|step| !step.is_tag())
+            && (depth == 0 || family.is_term_or_vote());
         let is_plain = !members.iter().any(has_tag);
         let is_proven = is_plain && !may_enclose && after.first()?.2.len() == 1;
         Some((inside.len().checked_sub(tag.len())?, is_proven))

@@ -8,7 +8,9 @@ use raftlog_model::bytes::{Field, fields};
 /// The field `number` and its range in `message`, or `Some(None)` if it is left out. The last of
 /// several counts, as in protobuf.
 fn find(message: &[u8], number: u32) -> Option<Option<(Field<'_>, Range<usize>)>> {
-    let (mut all, mut start, mut found) = (fields(message), 0, None);
+    let mut all = fields(message);
+    let mut start = 0;
+    let mut found = None;
     while let Some(field) = all.next() {
         let (own, value) = field.ok()?;
         let end = message.len() - all.rest().len();
@@ -36,9 +38,9 @@ pub(super) fn read<'b>(message: &'b [u8], path: &[u32]) -> Option<Value<'b>> {
 
 pub(super) fn write(message: &[u8], path: &[u32], value: &Value<'_>) -> Option<Vec<u8>> {
     let (number, inner) = path.split_first()?;
-    let found = find(message, *number)?;
-    let (old, range) =
-        found.map_or((None, message.len()..message.len()), |(old, range)| (Some(old), range));
+    let (old, range) = find(message, *number)?.unzip();
+    // A field that was left out is appended.
+    let range = range.unwrap_or(message.len()..message.len());
     let with_key = |wire_type: u128, body: Vec<u8>| {
         Some([Number::Varint.write(u128::from(*number) << 3 | wire_type)?, body].concat())
     };

@@ -32,7 +32,7 @@ impl Step {
             ["end", len] => len.parse().ok().map(Step::End),
             ["some"] => Some(Step::Some),
             ["some", count] => {
-                count.parse().ok().filter(|it| (1..STEPS_MAX).contains(it)).map(Step::SomeOf)
+                count.parse().ok().filter(|count| (1..STEPS_MAX).contains(count)).map(Step::SomeOf)
             }
             ["length", form] => Number::named(form).map(Step::Length),
             ["member", at] => at.parse().ok().map(Step::Member),

@@ -69,7 +69,8 @@ impl Syntax {
         if self == Syntax::Json {
             return json_len(bytes);
         }
-        let (mut at, mut values_left) = (0, 1u64);
+        let mut at = 0;
+        let mut values_left = 1u64;
         while values_left > 0 {
             let (node, len) = self.node(bytes.get(at..)?)?;
             let members = match node {
@@ -77,7 +78,8 @@ impl Syntax {
                 Node::Map(count) => count?.checked_mul(2)?,
                 _ => 0,
             };
-            (at, values_left) = (at + len, (values_left - 1).checked_add(members)?);
+            at += len;
+            values_left = (values_left - 1).checked_add(members)?;
         }
         Some(at)
     }
@@ -121,7 +123,10 @@ impl Syntax {
     }
 
     fn after_space(self, bytes: &[u8], at: usize) -> usize {
-        let rest = bytes.get(at..).filter(|_| self == Syntax::Json).unwrap_or_default();
+        if self != Syntax::Json {
+            return at;
+        }
+        let rest = bytes.get(at..).unwrap_or_default();
         at + rest.len() - rest.trim_ascii_start().len()
     }
 
@@ -190,9 +195,10 @@ impl Syntax {
     }
 
     pub(super) fn flag(self, is_set: bool) -> Vec<u8> {
-        match is_set {
-            true => self.constant(b"true", 0xc3, 0xf5),
-            false => self.constant(b"false", 0xc2, 0xf4),
+        if is_set {
+            self.constant(b"true", 0xc3, 0xf5)
+        } else {
+            self.constant(b"false", 0xc2, 0xf4)
         }
     }
 
@@ -202,11 +208,16 @@ impl Syntax {
         let is_list = members.iter().all(|(name, _)| name.parse::<usize>().is_ok());
         members.sort_by_key(|(name, _)| name.parse::<usize>().ok());
         let colon: &[u8] = if self == Syntax::Json { b":" } else { b"" };
-        let encoded = |(at, (name, value)): (usize, (&str, Vec<u8>))| match is_list {
-            true => (name.parse() == Ok(at)).then_some(value),
-            false => Some([&self.text(name.as_bytes())?, colon, &value].concat()),
-        };
-        let all: Vec<_> = members.into_iter().enumerate().map(encoded).collect::<Option<_>>()?;
+        let mut all = Vec::new();
+        for (at, (name, value)) in members.into_iter().enumerate() {
+            if !is_list {
+                all.push([&self.text(name.as_bytes())?, colon, &value].concat());
+            } else if name.parse() == Ok(at) {
+                all.push(value);
+            } else {
+                return None;
+            }
+        }
         Some(match (self, is_list) {
             (Syntax::Json, true) => [b"[", &*all.join(&b','), b"]"].concat(),
             (Syntax::Json, false) => [b"{", &*all.join(&b','), b"}"].concat(),
@@ -297,7 +308,7 @@ const MAP: Markers =
 const CBOR_WIDTHS: [(u8, usize); 4] = [(24, 1), (25, 2), (26, 4), (27, 8)];
 
 /// The `len` bytes after a head of `head_len` bytes, and where they end.
-fn contents(bytes: &[u8], (len, head_len): (u128, usize)) -> Option<(&[u8], usize)> {
+fn contents(bytes: &[u8], len: u128, head_len: usize) -> Option<(&[u8], usize)> {
     let end = head_len.checked_add(usize::try_from(len).ok()?)?;
     Some((bytes.get(head_len..end)?, end))
 }
@@ -308,7 +319,8 @@ fn after_marker(bytes: &[u8], width: usize) -> Option<(u128, usize)> {
 }
 
 fn msgpack_node(bytes: &[u8]) -> Option<(Node<'_>, usize)> {
-    let (mut reader, marker) = (Reader::new(bytes), *bytes.first()?);
+    let marker = *bytes.first()?;
+    let mut reader = Reader::new(bytes);
     let is_binary = BINARY.msgpack_long.iter().any(|(own, _)| *own == marker);
     let node = match reader.token().ok()? {
         Token::Nil => Node::Null,
@@ -333,8 +345,8 @@ fn cbor_node(bytes: &[u8]) -> Option<(Node<'_>, usize)> {
     };
     Some(match (marker >> 5, marker) {
         (0, _) => (Node::Number(number), len),
-        (2, _) => contents(bytes, (number, len)).map(|(it, end)| (Node::Binary(it), end))?,
-        (3, _) => contents(bytes, (number, len)).map(|(it, end)| (Node::Text(it.into()), end))?,
+        (2, _) => contents(bytes, number, len).map(|(binary, end)| (Node::Binary(binary), end))?,
+        (3, _) => contents(bytes, number, len).map(|(text, end)| (Node::Text(text.into()), end))?,
         (4, _) => (Node::List(u64::try_from(number).ok()), len),
         (5, _) => (Node::Map(u64::try_from(number).ok()), len),
         // A tag has one value.
@@ -369,7 +381,8 @@ fn json_len(bytes: &[u8]) -> Option<usize> {
         let is_of_word = |byte: &&u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
         return Some(bytes.iter().take_while(is_of_word).count()).filter(|len| *len > 0);
     }
-    let (mut at, mut depth) = (0, 0usize);
+    let mut at = 0;
+    let mut depth = 0usize;
     loop {
         match bytes.get(at)? {
             b'{' | b'[' => depth += 1,

@@ -91,10 +91,11 @@ type Leaf<'l> = (&'l Member<'l>, &'l [String]);
 impl Writer<'_> {
     fn write(&self, of: &Type, old: &[u8]) -> Option<Vec<u8>> {
         let all = self.members.iter();
-        let mut due: Vec<_> = all.filter(|it| old.is_empty() || it.value.is_some()).collect();
+        let mut due: Vec<_> =
+            all.filter(|member| old.is_empty() || member.value.is_some()).collect();
         // New bytes grow from the first field to the last. Where a field has two roles, the one
         // with a value goes first.
-        due.sort_by_cached_key(|it| (position(&it.field.steps), it.value.is_none()));
+        due.sort_by_cached_key(|member| (position(&member.field.steps), member.value.is_none()));
         due.into_iter().try_fold(old.to_vec(), |bytes, member| self.put(member, of, bytes))
     }
 
@@ -128,12 +129,13 @@ impl Writer<'_> {
     fn is_unset(&self, member: &Member<'_>) -> bool {
         let family = member.role.family();
         matches!(family, Role::Commit | Role::Purged)
-            && self.members.iter().all(|it| it.role.family() != family || !it.is_set())
+            && self.members.iter().all(|other| other.role.family() != family || !other.is_set())
     }
 
     /// Writes the `Option` whose tag ends at the position `tag`. `old` begins with the tag 0, or is empty.
     fn option(&self, tag: &[Step], of: &Type, old: &[u8]) -> Option<Vec<u8>> {
-        let (mut inside, mut counted) = (Vec::new(), Vec::new());
+        let mut inside = Vec::new();
+        let mut counted = Vec::new();
         for member in self.members {
             let Some((before, steps)) = member.field.split_at(tag) else { continue };
             let count = if let [.., Step::SomeOf(count)] = before { Some(*count) } else { None };
@@ -145,14 +147,16 @@ impl Writer<'_> {
         }
         // An Option of redb is the whole value, and only padding follows its tag.
         let is_whole = matches!(of, Type::Option(_));
-        let after = old.get(1..).filter(|_| !is_whole).unwrap_or_default();
+        let after = if is_whole { &[] } else { old.get(1..).unwrap_or_default() };
         let family = inside.first()?.role.family();
-        let is_one_value = (inside.iter())
-            .all(|it| it.role.family() == family && !it.field.steps.iter().any(has_tag));
+        let is_one_value = inside.iter().all(|member| {
+            member.role.family() == family && !member.field.steps.iter().any(has_tag)
+        });
         let is_set = inside.iter().any(Member::is_set);
         // Without a count, fields that seem to be inside may in fact follow the Option.
         // That makes no difference if it is present and nothing follows its tag.
-        let is_present = inside.iter().any(|it| it.is_set() && it.field.steps.len() == 1);
+        let is_present =
+            inside.iter().any(|member| member.is_set() && member.field.steps.len() == 1);
         let ends_here = is_whole || is_one_value || is_present && after.is_empty();
         if counted.is_empty() && !ends_here {
             return None;
@@ -173,13 +177,11 @@ impl Writer<'_> {
     fn replace_null(&self, field: &Field, old: &[u8]) -> Option<Vec<u8>> {
         let (leading, syntax, path) = field.path()?;
         let mut parents = (0..path.len()).rev().filter_map(|depth| path.get(..depth));
-        let (parent, at) = parents.find_map(|it| Some((it, syntax.find(old, it)??)))?;
+        let (parent, at) = parents.find_map(|parent| Some((parent, syntax.find(old, parent)??)))?;
         let leaves = self.members.iter().filter_map(|member| {
             let (own, _, path) = member.field.path()?;
-            Some((
-                member,
-                path.strip_prefix(parent).filter(|_| position(own) == position(leading))?,
-            ))
+            let path = path.strip_prefix(parent)?;
+            (position(own) == position(leading)).then_some((member, path))
         });
         let new = self.object(syntax, &leaves.collect::<Vec<_>>())?;
         let (before, null) = old.split_at_checked(at)?;
@@ -201,7 +203,7 @@ impl Writer<'_> {
         let alike: Vec<_> = ids.filter(|id| leaves.iter().all(|leaf| has(id, leaf))).collect();
         if alike.is_empty() {
             // A single member is probably the only one that the layout lists, not the whole object.
-            return self.assemble(syntax, leaves).filter(|_| leaves.len() > 1);
+            return if leaves.len() > 1 { self.assemble(syntax, leaves) } else { None };
         }
         let example = alike.into_iter().find(|id| has_only(syntax, id, leaves))?;
         leaves.iter().try_fold(example.to_vec(), |bytes, (member, path)| {
@@ -221,14 +223,16 @@ impl Writer<'_> {
             let inner = below(leaves, |own| own == name);
             let is_id = inner.len() > 1 && inner.iter().all(|(_, path)| !path.is_empty());
             let is_other_value = inner.iter().all(|(member, _)| {
-                leaves
-                    .iter()
-                    .all(|(it, _)| !it.is_set() || it.role.family() != member.role.family())
+                leaves.iter().all(|(other, _)| {
+                    !other.is_set() || other.role.family() != member.role.family()
+                })
             });
-            let value = match is_id {
-                true if is_other_value => syntax.write(&Value::None, &[]),
-                true => self.object(syntax, &inner),
-                false => self.assemble(syntax, &inner),
+            let value = if !is_id {
+                self.assemble(syntax, &inner)
+            } else if is_other_value {
+                syntax.write(&Value::None, &[])
+            } else {
+                self.object(syntax, &inner)
             };
             members.push((name, value?));
         }
