@@ -124,6 +124,6 @@ pub fn without_recorded_layout(
     let groups = described.groups()?;
     let agrees = found.unread().places_of_vote.is_empty()
         && found.groups()? == groups
-        && groups.iter().all(|group| confirms((&*described, &*found), group) == Some(true));
+        && groups.iter().all(|group| confirms(&*described, &*found, group) == Some(true));
     Ok(agrees.then_some(plain))
 }

@@ -21,13 +21,12 @@ impl RecordedLayout {
         key: &[u8],
         last_missing: LogIndex,
     ) -> Option<bool> {
-        let records = Records { description: self, stable: &state.stable };
+        let records = self.records(&state.stable);
         let record = self.layout.record(key)?;
-        let number = |role| records.read(record, record.fields.get(&role)?)?.as_u64();
-        let (index_role, term_role) =
-            [(Role::Snapshot, Role::SnapshotTerm), (Role::Purged, Role::PurgedTerm)]
-                .into_iter()
-                .find(|(index, term)| number(*index).or(number(*term)).is_some())?;
+        let number = |role| records.number_in(record, role);
+        let roles = [(Role::Snapshot, Role::SnapshotTerm), (Role::Purged, Role::PurgedTerm)];
+        let has_value = |(index, term): &(Role, Role)| number(*index).or(number(*term)).is_some();
+        let (index_role, term_role) = roles.into_iter().find(has_value)?;
         let term = number(term_role).map(Term);
         let Some(index) = number(index_role).map(LogIndex) else {
             // A row with nothing but the term of a mark covers no entry.
@@ -54,13 +53,13 @@ fn has_other_index(
     field: &Field,
     wanted: LogIndex,
 ) -> Option<bool> {
-    let value = &records.stable.get(&record.stable_key())?.bytes;
+    let value = record.bytes_in(records.stable)?;
     match &field.steps[..] {
         [Step::Path(..)] if field.is_named() => {
             let is_index = |part: &Part<'_>| {
                 part.path.last().is_some_and(|name| {
                     let name = Words::of(name.as_bytes());
-                    name.says_index() || name.says_end() && !name.says_term()
+                    name.says_index() || (name.says_end() && !name.says_term())
                 })
             };
             Some(Part::of(value, []).iter().any(|part| is_index(part) && part.holds(wanted.0)))

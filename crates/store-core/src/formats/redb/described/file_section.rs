@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::api::RedbFormat;
-use crate::formats::redb::described::layout::LayoutPart;
+use crate::formats::redb::described::layout::{LayoutPart, quoted};
 use crate::formats::redb::types::{StoredType, TableTypes};
 
 const ARROW: &str = " -> ";
@@ -40,13 +40,11 @@ impl FileSection {
     ) -> FileSection {
         let words = |stored: &StoredType| {
             let StoredType { class, name, width } = stored;
-            match StoredType::built_in(name, format).as_ref() == Some(stored) {
-                true => name.clone(),
-                false => {
-                    let width = width.map(|width| format!("{WIDTH}{width}")).unwrap_or_default();
-                    format!("{name}{CLASS}{class}{width}")
-                }
+            if StoredType::built_in(name, format).as_ref() == Some(stored) {
+                return name.clone();
             }
+            let width = width.map(|width| format!("{WIDTH}{width}")).unwrap_or_default();
+            format!("{name}{CLASS}{class}{width}")
         };
         let line = |(table, TableTypes { key, value }): (&String, &TableTypes)| {
             (table.clone(), format!("{}{ARROW}{}", words(key), words(value)))
@@ -68,12 +66,7 @@ impl FileSection {
             .ok_or_else(|| format!("expected 2 or 3 as the file format, found {}", self.format))
     }
 
-    /// The types of each table, or what is wrong with the section.
-    pub(super) fn types(&self) -> Result<BTreeMap<String, TableTypes>, String> {
-        self.located_types().map_err(|(_, what)| what)
-    }
-
-    /// As [`FileSection::types`], with the part that is wrong.
+    /// The types of each table, or the part of the section that is wrong, and why.
     pub(super) fn located_types(
         &self,
     ) -> Result<BTreeMap<String, TableTypes>, (LayoutPart, String)> {
@@ -101,21 +94,22 @@ impl FileSection {
         self.types.iter().map(table).collect()
     }
 
-    /// The lines of the section after its heading. `quoted` makes a string of TOML.
-    pub(super) fn lines(&self, quoted: &dyn Fn(&str) -> String) -> Vec<String> {
+    /// The lines of the section after its heading.
+    pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = vec![format!("format = {}", self.format)];
         if self.redb_2 {
             lines.push("redb_2 = true".to_owned());
         }
-        let line = |(table, types): (&String, &String)| {
-            format!("types.{} = {}", quoted(table), quoted(types))
-        };
-        lines.extend(self.types.iter().map(line));
+        for (table, types) in &self.types {
+            lines.push(format!("types.{} = {}", quoted(table), quoted(types)));
+        }
         if !self.incomplete.is_empty() {
-            let records: Vec<String> = self.incomplete.iter().map(|it| quoted(it)).collect();
+            let records: Vec<String> = self.incomplete.iter().map(|name| quoted(name)).collect();
             lines.push(format!("incomplete = [{}]", records.join(", ")));
         }
-        lines.extend(self.no_commit.then(|| "no_commit = true".to_owned()));
+        if self.no_commit {
+            lines.push("no_commit = true".to_owned());
+        }
         lines
     }
 }

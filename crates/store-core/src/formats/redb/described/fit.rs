@@ -1,8 +1,13 @@
 //! Reads rows and records with a layout, and notices a layout that belongs to another file. Raft's rules
 //! are not checked here: the values go through the same checks as those of any other log.
 //!
-//! A layout does not match the file if most rows lack a field or have a wrong index, or if a record
-//! cannot be read or contradicts the log.
+//! A layout does not match the file in any of these cases:
+//!
+//! 1. More than half of the sampled rows lack a field or have a wrong index ([`Ends::of`]).
+//! 2. A field of a record cannot be read, or is no number where its role needs a number ([`misfits`]).
+//!    A field that the layout calls `unknown` is exempt, unless it belongs to the term or the vote.
+//! 3. A record contradicts the log: the current term is absent although an entry has a term, the purge mark
+//!    is impossible, or a field that repeats an end of the log has another value.
 
 use crate::api::StoreError;
 use crate::codec::ValueCodec;
@@ -53,7 +58,10 @@ impl<'l> EntryReader<'l> {
                 ),
             })
         };
-        let term = self.layout.log.term.as_ref().map_or(Ok(0), |field| read("term", field))?;
+        let term = match &self.layout.log.term {
+            Some(field) => read("term", field)?,
+            None => 0,
+        };
         if let Some(field) = &self.layout.log.index {
             let found = read("index", field)?;
             if found != index.0 {
@@ -66,34 +74,47 @@ impl<'l> EntryReader<'l> {
 
     /// The entry whose payload is the whole row.
     pub fn entry(&self, index: LogIndex, row: SharedBytes) -> Result<Entry, BadRow> {
-        let (term, extra) = (self.term(index, &row)?, Default::default());
+        let term = self.term(index, &row)?;
         let head = self.codec.and_then(|codec| codec.head_in(&row, 0..row.len(), index).ok());
         let kind = head.map_or(EntryKind::Command, |decoded| decoded.head.kind);
-        Ok(Entry { index, term, kind, kind_code: None, payload: Some(row), extra })
+        Ok(Entry {
+            index,
+            term,
+            kind,
+            kind_code: None,
+            payload: Some(row),
+            extra: Default::default(),
+        })
     }
 
-    /// The terms at the ends of a sample. A layout that fails on most rows is not that of this file.
-    pub fn terms_of(&self, sample: &[Sampled]) -> Result<Option<(Term, Term)>, Doubt> {
-        let (mut ends, mut bad_rows) = (None, 0);
+    /// The terms of the first and the last readable row of a sample. Fails if most rows are unreadable.
+    fn terms_of(&self, sample: &[Sampled]) -> Result<Option<(Term, Term)>, Doubt> {
+        let mut ends = None;
+        let mut bad_rows = 0;
         for (index, row) in sample {
             match self.term(*index, row) {
-                Ok(term) => ends = Some((ends.map_or(term, |(first, _)| first), term)),
+                Ok(term) => {
+                    let (first, _) = ends.unwrap_or((term, term));
+                    ends = Some((first, term));
+                }
                 Err(_) if bad_rows < sample.len() / 2 => bad_rows += 1,
                 Err(BadRow { why, .. }) => {
                     return Err(Doubt::misfit(Subject::Terms, format!("entry {index} {why}")));
                 }
             }
         }
-        Ok(self.layout.log.term.as_ref().and(ends))
+        Ok(if self.layout.log.term.is_some() { ends } else { None })
     }
 }
 
+/// The end of a message about an unreadable row, if the row looks compressed. Otherwise empty.
 pub fn compression_words(row: &[u8]) -> String {
     /// A flag or a length may stand before the compressed data.
     const HEAD_BYTES: usize = 24;
     let head = row.get(..HEAD_BYTES).unwrap_or(row);
-    let found =
-        COMPRESSIONS.iter().find(|(magic, _)| head.windows(magic.len()).any(|it| it == *magic));
+    let found = COMPRESSIONS
+        .iter()
+        .find(|(magic, _)| head.windows(magic.len()).any(|bytes| bytes == *magic));
     found.map_or(String::new(), |(_, name)| {
         format!(": it is compressed with {name}, and raftlog cannot read compressed entries")
     })
@@ -141,11 +162,13 @@ impl Ends {
         }
     }
 
-    /// Why a field cannot have this role, in which a rollback would overwrite it.
+    /// Why a field that holds `number` cannot have this role. A rollback would overwrite such a field.
     fn contradiction(self, role: Role, number: u64) -> Option<String> {
         let last = self.bounds?.last().0;
-        let is_other = self.follower(role).is_some_and(|wanted| number != wanted);
-        is_other.then(|| format!("is {number}, but the log has {} entries up to {last}", self.rows))
+        if number == self.follower(role)? {
+            return None;
+        }
+        Some(format!("is {number}, but the log has {} entries up to {last}", self.rows))
     }
 }
 
@@ -184,7 +207,7 @@ fn contradicted_mark(
     if let Some(last) = ends.bounds.map(IndexRange::last).filter(|last| index > last.0) {
         return Some(format!("is {index}, but the log has {} entries up to {last}", ends.rows));
     }
-    let term = records.read(record, record.fields.get(&Role::PurgedTerm)?)?;
+    let term = records.value_in(record, Role::PurgedTerm)?;
     Some(format!("is {index}, but that entry cannot have had the term {}", value_words(&term)))
 }
 
@@ -192,42 +215,53 @@ fn contradicted_mark(
 /// entry of that term.
 fn lost_term(records: Records<'_>, record: &Record, ends: Ends) -> Option<String> {
     let needed = ends.terms.map(|(_, last)| last.0).max(records.number(Role::PurgedTerm))?;
-    let is_stored = records.stable.contains_key(&record.stable_key());
-    (is_stored && needed > 0 && records.number(Role::CurrentTerm).is_none())
-        .then(|| format!("has no value, but the log needs at least {needed}"))
+    if record.is_in(records.stable) && needed > 0 && records.number(Role::CurrentTerm).is_none() {
+        return Some(format!("has no value, but the log needs at least {needed}"));
+    }
+    None
+}
+
+/// Why `field`, which has `role` in `record`, does not match the file.
+fn misfit(
+    records: Records<'_>,
+    record: &Record,
+    role: Role,
+    field: &Field,
+    ends: Ends,
+) -> Option<String> {
+    match records.read(record, field) {
+        None if field.is_unknown() && !role.is_term_or_vote() => None,
+        None if field.steps.contains(&Step::Some) => Some(
+            "cannot be read; if a `some` is an Option that the field skips, add the number of \
+             steps inside it, as in `some 3`"
+                .to_owned(),
+        ),
+        None => Some("cannot be read".to_owned()),
+        Some(Value::None) if role == Role::CurrentTerm => lost_term(records, record, ends),
+        Some(Value::None) => None,
+        Some(_) if role.is_node() => None,
+        Some(value) => match value.as_u64() {
+            None => Some(format!("is {}, which is not a number", value_words(&value))),
+            Some(index) if role == Role::Purged => contradicted_mark(records, record, index, ends),
+            Some(number) => ends.contradiction(role, number),
+        },
+    }
 }
 
 /// The doubts about the records of a group.
 pub fn misfits(records: Records<'_>, ends: Ends) -> Vec<Doubt> {
-    let of_field = |record: &Record, role: Role, field: &Field| {
-        let why = match records.read(record, field) {
-            None if field.is_unknown() && !role.is_term_or_vote() => None,
-            None if field.steps.contains(&Step::Some) => Some(
-                "cannot be read; if a `some` is an Option that the field skips, add the number of \
-                 steps inside it, as in `some 3`"
-                    .to_owned(),
-            ),
-            None => Some("cannot be read".to_owned()),
-            Some(Value::None) if role == Role::CurrentTerm => lost_term(records, record, ends),
-            Some(Value::None) => None,
-            Some(_) if role.is_node() => None,
-            Some(value) => match value.as_u64() {
-                None => Some(format!("is {}, which is not a number", value_words(&value))),
-                Some(index) if role == Role::Purged => {
-                    contradicted_mark(records, record, index, ends)
-                }
-                Some(number) => ends.contradiction(role, number),
-            },
-        };
-        let subject = if role.is_term_or_vote() {
-            Subject::Vote
-        } else {
-            Subject::Record(record.stable_key())
-        };
-        let words = format!("{} at `{field}` in {} {}", role.as_str(), record.words(), why?);
-        Some(Doubt::misfit(subject, words))
-    };
-    let all = records.description.layout.records.iter();
-    let fields = all.flat_map(|record| record.fields.iter().map(move |field| (record, field)));
-    fields.filter_map(|(record, (role, field))| of_field(record, *role, field)).collect()
+    let mut doubts = Vec::new();
+    for record in &records.description.layout.records {
+        for (role, field) in &record.fields {
+            let Some(why) = misfit(records, record, *role, field, ends) else { continue };
+            let subject = if role.is_term_or_vote() {
+                Subject::Vote
+            } else {
+                Subject::Record(record.stable_key())
+            };
+            let words = format!("{} at `{field}` in {} {why}", role.as_str(), record.words());
+            doubts.push(Doubt::misfit(subject, words));
+        }
+    }
+    doubts
 }

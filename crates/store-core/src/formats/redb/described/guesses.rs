@@ -1,5 +1,14 @@
 //! The section `[guessed]` of a layout. It repeats each field that raftlog has only guessed, with its value. A
 //! guess is open until the user changes that field, or deletes its line. No command writes by an open guess.
+//!
+//! Four things are guessed:
+//!
+//! - The fields that a doubt of the search is about ([`Guesses::add_subject`]).
+//! - That numbers are varints, while bincode 2 would have written the same bytes ([`Guesses::add_varints`]).
+//! - That a number without a name beside the term is the commit index, while it always equals the last
+//!   index ([`RecordedLayout::doubt_commit`]).
+//! - That a row without fields, in a table with records of the log, has no role
+//!   ([`RecordedLayout::is_unknown`]).
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,15 +19,14 @@ use crate::api::{RedbSchema, StoreError};
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
 use crate::formats::redb::described::parts::Part;
-use crate::formats::redb::described::reading::{Given, Subject};
+use crate::formats::redb::described::reading::{Given, Subject, depends_on_vote};
 use crate::formats::redb::described::recorded::RecordedLayout;
-use crate::formats::redb::described::records::Records;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::derived::{SoleKey, is_independent_of_log};
 use crate::formats::redb::words::topic;
 use raftlog_model::{LogState, StableMap};
 
-/// The place of the fields of `[log]`. That of a record is `TABLE/KEY`.
+/// The place of the fields of `[log]`. The place of a record is `TABLE/KEY`.
 const LOG: &str = "log";
 /// With the value [`NO_ROLE`], the guess that a record has nothing to do with the log.
 const ROLE: &str = "role";
@@ -56,11 +64,10 @@ impl Guesses {
             }
         }
         for record in &layout.records {
-            let has_vote = record.fields.keys().any(|role| role.is_term_or_vote());
+            let has_vote = record.has_term_or_vote();
             for (role, field) in &record.fields {
                 let is_meant = match subject {
-                    // The position of a field rests on those of the others in its record.
-                    Subject::Vote => role.is_term_or_vote() || has_vote && !field.is_named(),
+                    Subject::Vote => depends_on_vote(*role, field, has_vote),
                     Subject::Record(key) => *key == record.stable_key(),
                     _ => false,
                 };
@@ -74,18 +81,16 @@ impl Guesses {
     /// Adds the fields of `layout` that postcard and bincode 2 would write differently.
     pub(super) fn add_varints(&mut self, layout: &LogLayout) {
         for record in &layout.records {
-            for (role, _) in record.fields.iter().filter(|(_, field)| field.in_bincode() != **field)
-            {
-                self.add_field(record, *role);
+            for (role, field) in &record.fields {
+                if field.in_bincode() != *field {
+                    self.add_field(record, *role);
+                }
             }
         }
     }
 
-    pub(super) fn has_field_in(&self, record: &Record) -> bool {
-        self.0.get(&record.name()).is_some_and(|names| names.keys().any(|name| name != ROLE))
-    }
-
-    pub(super) fn has_role_of(&self, record: &Record) -> bool {
+    /// Whether it is only a guess that `record` has no role.
+    fn has_role_of(&self, record: &Record) -> bool {
         self.0.get(&record.name()).is_some_and(|names| names.contains_key(ROLE))
     }
 
@@ -107,7 +112,7 @@ impl Guesses {
     }
 
     /// The lines of the section after its heading. `quoted` makes a string of TOML.
-    pub(super) fn lines(&self, quoted: &dyn Fn(&str) -> String) -> Vec<String> {
+    pub(super) fn lines(&self, quoted: fn(&str) -> String) -> Vec<String> {
         self.all()
             .map(|(place, name, value)| format!("{}.{name} = {}", quoted(place), quoted(value)))
             .collect()
@@ -145,7 +150,7 @@ impl LogLayout {
         open
     }
 
-    /// Whether this layout has an open guess about a field. A record that merely has no role is none.
+    /// Whether this layout has an open guess about a field. A record without a role does not count.
     #[doc(hidden)]
     pub fn has_guessed_fields(&self) -> bool {
         !self.open_guesses().names_of_fields().is_empty()
@@ -160,7 +165,7 @@ impl LogLayout {
         let Some(Given { layout, file: Some(file), .. }) = Given::in_schema(schema) else {
             return Ok(());
         };
-        let lines = layout.open_guesses().lines(&|text| format!("{text:?}"));
+        let lines = layout.open_guesses().lines(|text| format!("{text:?}"));
         if lines.is_empty() {
             return Ok(());
         }
@@ -175,28 +180,36 @@ impl LogLayout {
 }
 
 impl RecordedLayout {
-    /// The record in which a number without a name is taken for the commit index, although it is the last
-    /// index of each group too. `groups` has the records and the last index of each.
-    fn ambiguous_commit(&self, groups: &[(&StableMap, Option<u64>)]) -> Option<&Record> {
+    /// The record in which a number without a name is taken for the commit index, although it also equals
+    /// the last index in each group that has both. `groups` has the records and the last index of each group.
+    fn ambiguous_commit<'g>(
+        &self,
+        groups: impl IntoIterator<Item = (&'g StableMap, Option<u64>)>,
+    ) -> Option<&Record> {
         let (record, field) = self.layout.fields(Role::Commit).next()?;
-        let is_positional = !field.is_named() && record.fields.contains_key(&Role::CurrentTerm);
+        let is_positional = !field.is_named() && record.has(Role::CurrentTerm);
         if !is_positional || field.is_unknown() || self.library().is_some() {
             return None;
         }
-        let mut is_ambiguous = false;
+        let mut ambiguous = None;
         for (stable, last) in groups {
-            let number = Records { description: self, stable }.number(Role::Commit);
-            match (number, *last) {
-                (Some(number), Some(last)) if number != last => return None,
-                (Some(_), Some(_)) => is_ambiguous = true,
-                _ => {}
+            if let Some(last) = last
+                && let Some(commit) = self.records(stable).number(Role::Commit)
+            {
+                if commit != last {
+                    return None;
+                }
+                ambiguous = Some(record);
             }
         }
-        is_ambiguous.then_some(record)
+        ambiguous
     }
 
     /// Keeps the field of an [ambiguous commit index](Self::ambiguous_commit) only as a guess.
-    pub(super) fn doubt_commit(&mut self, groups: &[(&StableMap, Option<u64>)]) {
+    pub(super) fn doubt_commit<'g>(
+        &mut self,
+        groups: impl IntoIterator<Item = (&'g StableMap, Option<u64>)>,
+    ) {
         let Some(record) = self.ambiguous_commit(groups).cloned() else { return };
         self.guessed.add_field(&record, Role::Commit);
         for own in self.layout.records.iter_mut().filter(|own| **own == record) {
@@ -204,12 +217,15 @@ impl RecordedLayout {
         }
     }
 
-    /// The same for the group of a FastLog with this `state`, whose log left redb with this `last` index.
-    /// Release 0.9.0 has recorded such a field as a fact. Of several groups, another may have proven it.
+    /// Like [`Self::doubt_commit`], for the group of a FastLog with this `state`, whose log left redb with
+    /// this `last` index. Release 0.9.0 recorded such a field as a fact.
     pub(super) fn doubt_commit_of_earlier_release(&mut self, state: &LogState, last: Option<u64>) {
-        let is_declared = self.is_confirmed || self.is_corrected;
-        if !is_declared && !self.names_groups() && RedbNote::read(&state.note).files.is_none() {
-            self.doubt_commit(&[(&state.stable, last)]);
+        // If there are several groups, another group may have proven the field.
+        if !self.is_declared()
+            && !self.names_groups()
+            && RedbNote::read(&state.note).files.is_none()
+        {
+            self.doubt_commit([(&state.stable, last)]);
         }
     }
 
@@ -218,21 +234,21 @@ impl RecordedLayout {
     }
 
     /// Whether the row `key` of `table` is among the records of the log. In the table of the entries, a prefix
-    /// such as `meta/` sets those apart from the state machine.
+    /// such as `meta/` sets these records apart from the state machine.
     pub(in crate::formats::redb) fn is_beside_vote(&self, table: &str, key: &[u8]) -> bool {
         fn prefix(key: &[u8]) -> Option<&[u8]> {
             key.get(..key.iter().position(|byte| b"/:".contains(byte))?)
         }
-        let is_beside = |record: &Record| {
-            table != self.layout.log.table || prefix(record.key.as_bytes()) == prefix(key)
-        };
-        let mut records = self.layout.records.iter().filter(|record| record.table == table);
-        records.any(|record| record.is_of_log() && is_beside(record))
+        self.layout.records.iter().any(|record| {
+            record.table == table
+                && record.is_of_log()
+                && (table != self.layout.log.table || prefix(record.key.as_bytes()) == prefix(key))
+        })
     }
 
     /// The key of the term, if the name of its table, and not that key, says what the record is.
     pub(in crate::formats::redb) fn sole_key_of_vote(&self) -> Option<SoleKey> {
-        let (record, _) = self.layout.fields(Role::CurrentTerm).next()?;
+        let record = self.layout.record_with(Role::CurrentTerm)?;
         let key = self.key_pattern(&record.table, &record.key)?;
         if topic(&record.key).is_some() {
             return None;
@@ -244,10 +260,10 @@ impl RecordedLayout {
         })
     }
 
-    /// Whether `record` is a row beside the vote of which nobody has said what it is.
+    /// Whether `record` is in a table with records of the log, and neither the user, a library nor its name
+    /// explains it.
     pub(in crate::formats::redb) fn is_unknown(&self, record: &Record) -> bool {
-        let is_declared =
-            (self.is_confirmed || self.is_corrected) && !self.guessed.has_role_of(record);
+        let is_declared = self.is_declared() && !self.guessed.has_role_of(record);
         record.fields.is_empty()
             && !is_declared
             && self.has_record_of_log_in(&record.table)
@@ -255,18 +271,17 @@ impl RecordedLayout {
             && !is_independent_of_log(record.key.as_bytes())
     }
 
-    /// Whether a `record` of the log has a number among these `parts` of which nobody has said what it is.
+    /// Whether a `record` of the log has a number among these `parts` that nothing explains.
     pub(in crate::formats::redb) fn has_unknown_member(
         &self,
         record: &Record,
         parts: &[Part<'_>],
     ) -> bool {
-        let is_declared = self.is_confirmed || self.is_corrected;
         let is_unknown = |part: &Part<'_>| {
             part.is_named_number()
                 && !part.path.iter().any(|name| is_independent_of_log(name.as_bytes()))
         };
-        record.is_of_log() && !is_declared && parts.iter().any(is_unknown)
+        record.is_of_log() && !self.is_declared() && parts.iter().any(is_unknown)
     }
 
     /// Whether a layout file with a guessed field reads the log.
@@ -276,7 +291,8 @@ impl RecordedLayout {
     }
 
     pub(in crate::formats::redb) fn has_guessed_field_in(&self, record: &Record) -> bool {
-        self.guessed.has_field_in(record)
+        let names = self.guessed.0.get(&record.name());
+        names.is_some_and(|names| names.keys().any(|name| name != ROLE))
     }
 
     /// Writes the guesses of this description into the `printed` layout, and returns a line for each.

@@ -13,6 +13,8 @@ use crate::formats::redb::described::file_section::FileSection;
 use crate::formats::redb::described::guesses::Guesses;
 use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::reading::{Given, print};
+use crate::formats::redb::types::TableTypes;
+use raftlog_model::StableMap;
 
 /// Each row of a table is compared with each record, so their number needs a limit.
 pub const RECORDS_MAX: usize = 256;
@@ -26,7 +28,7 @@ pub struct LogLayout {
     /// Earlier releases refuse a layout with this section, so a FastLog does not record it here.
     #[serde(default, skip_serializing)]
     pub(super) file: Option<FileSection>,
-    /// The same holds for this section.
+    /// Not recorded either, for the same reason.
     #[serde(default, skip_serializing)]
     pub(super) guessed: Guesses,
     pub(in crate::formats) log: Log,
@@ -98,7 +100,9 @@ impl<'de> Visitor<'de> for RecordVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Record, A::Error> {
-        let (mut table, mut key, mut fields) = (None, None, BTreeMap::new());
+        let mut table = None;
+        let mut key = None;
+        let mut fields = BTreeMap::new();
         while let Some(name) = map.next_key()? {
             match name {
                 RecordKey::Table => table = Some(map.next_value()?),
@@ -203,6 +207,23 @@ impl Role {
 }
 
 impl Record {
+    pub(super) fn has(&self, role: Role) -> bool {
+        self.fields.contains_key(&role)
+    }
+
+    pub(super) fn has_term_or_vote(&self) -> bool {
+        self.fields.keys().any(|role| role.is_term_or_vote())
+    }
+
+    /// The value of this record among the stable keys of a group.
+    pub(super) fn bytes_in<'s>(&self, stable: &'s StableMap) -> Option<&'s [u8]> {
+        Some(&stable.get(&self.stable_key())?.bytes)
+    }
+
+    pub(super) fn is_in(&self, stable: &StableMap) -> bool {
+        self.bytes_in(stable).is_some()
+    }
+
     /// Whether the index and the term of its purge mark have one field, because they were equal.
     pub(super) fn has_unordered_mark(&self) -> bool {
         let term = self.fields.get(&Role::PurgedTerm);
@@ -227,8 +248,9 @@ impl Record {
     /// Whether the state machine writes this record too, so that a split gives it to both files. A
     /// second copy of the vote would look like a second log.
     pub fn is_shared(&self) -> bool {
-        let has = |is_meant: fn(Role) -> bool| self.fields.keys().copied().any(is_meant);
-        self.is_of_log() && has(Role::is_of_state_machine) && !has(Role::is_term_or_vote)
+        self.is_of_log()
+            && self.fields.keys().any(|role| role.is_of_state_machine())
+            && !self.has_term_or_vote()
     }
 
     pub fn words(&self) -> String {
@@ -236,12 +258,13 @@ impl Record {
     }
 }
 
-/// A message shows so many characters of a line or a value of a layout file.
+/// A message shows at most this many characters of a line or a value of a layout file.
 pub const VALUE_CHARS_MAX: usize = 120;
 
 /// `text` without its middle, if it is too long.
 pub fn shortened(text: &str, chars_max: usize) -> String {
-    let (count, half) = (text.chars().count(), chars_max / 2);
+    let count = text.chars().count();
+    let half = chars_max / 2;
     if count <= chars_max {
         return text.to_owned();
     }
@@ -250,7 +273,7 @@ pub fn shortened(text: &str, chars_max: usize) -> String {
 
 /// A row, for a message.
 pub fn place_words(table: &str, key: &str) -> String {
-    let [table, key] = [table, key].map(|it| shortened(it, VALUE_CHARS_MAX));
+    let [table, key] = [table, key].map(|name| shortened(name, VALUE_CHARS_MAX));
     match key.as_str() {
         "" => format!("table {}", table.escape_debug()),
         _ => format!("key {} of table {}", key.escape_debug(), table.escape_debug()),
@@ -270,16 +293,23 @@ impl LogLayout {
             let what = format!("expected at most {RECORDS_MAX} records, found {count}");
             return Some((LayoutPart::Record(RECORDS_MAX), what));
         }
-        if let Some(name) = self.log.codec.as_ref().filter(|_| self.codec().is_none()) {
+        if let Some(name) = &self.log.codec
+            && self.codec().is_none()
+        {
             let what = format!("expected a value of --redb-codec as the codec, found {name:?}");
             return Some((LayoutPart::value(&["log", "codec"]), what));
         }
-        if let Some(flaw) = self.file.as_ref().and_then(|it| it.located_types().err()) {
+        if let Some(file) = &self.file
+            && let Err(flaw) = file.located_types()
+        {
             return Some(flaw);
         }
         let mut seen = BTreeSet::new();
-        let (at, twice) =
-            self.records.iter().enumerate().find(|(_, it)| !seen.insert(it.stable_key()))?;
+        let (at, twice) = self
+            .records
+            .iter()
+            .enumerate()
+            .find(|(_, record)| !seen.insert(record.stable_key()))?;
         Some((
             LayoutPart::Record(at),
             format!("expected each record once, found {} twice", twice.words()),
@@ -342,6 +372,27 @@ impl LogLayout {
         self.records.iter().filter_map(move |record| Some((record, record.fields.get(&role)?)))
     }
 
+    /// The first record that has a field with this role.
+    pub(super) fn record_with(&self, role: Role) -> Option<&Record> {
+        self.records.iter().find(|record| record.has(role))
+    }
+
+    /// The types of the tables in the section `[file]`. Empty if that section is absent or invalid.
+    pub(super) fn file_types(&self) -> BTreeMap<String, TableTypes> {
+        self.file.as_ref().and_then(|file| file.located_types().ok()).unwrap_or_default()
+    }
+
+    /// The layout with bincode 2's numbers in place of varints.
+    pub(super) fn in_bincode(&self) -> LogLayout {
+        let mut layout = self.clone();
+        let log = [&mut layout.log.term, &mut layout.log.index, &mut layout.log.leader];
+        let records = layout.records.iter_mut().flat_map(|record| record.fields.values_mut());
+        for field in log.into_iter().flatten().chain(records) {
+            *field = field.in_bincode();
+        }
+        layout
+    }
+
     pub(super) fn record(&self, stable_key: &[u8]) -> Option<&Record> {
         self.records.iter().find(|record| record.stable_key() == stable_key)
     }
@@ -360,75 +411,96 @@ impl LogLayout {
     }
 
     pub(super) fn has(&self, role: Role) -> bool {
-        self.fields(role).next().is_some()
+        self.record_with(role).is_some()
     }
 
     /// The layout in TOML, after the comment `head`. `comment` gives the lines that stand above the
-    /// log (`None`) or a record.
+    /// log (`None`) or a record. Fields that `plausible` lacks are commented out.
     pub(super) fn text(
         &self,
         plausible: &LogLayout,
         head: &[String],
         comment: &dyn Fn(Option<&Record>) -> Vec<String>,
     ) -> String {
-        let Log { table, key, term, index, leader, codec } = &self.log;
-        let shown = |field: &Option<Field>| field.as_ref().map(Field::to_string);
         let mut text = String::new();
-        add_section(&mut text, head, &format!("version = {}", self.version), std::iter::empty());
-        let quoted = |name: &str| format!("\"{}\"", escaped(name, true));
+        add_heading(&mut text, head, &format!("version = {}", self.version));
         if !self.guessed.is_empty() {
             let comment = [
                 "No command writes by a guess, so delete each line that the application's source confirms,".to_owned(),
                 "and otherwise correct its field below.".to_owned(),
             ];
-            add_section(&mut text, &comment, "[guessed]", std::iter::empty());
-            self.guessed.lines(&quoted).iter().for_each(|line| _ = writeln!(text, "{line}"));
+            add_heading(&mut text, &comment, "[guessed]");
+            add_lines(&mut text, self.guessed.lines(quoted));
         }
         if let Some(file) = &self.file {
             let comment =
                 ["Rollback needs this section for a node that was never on redb.".to_owned()];
-            add_section(&mut text, &comment, "[file]", std::iter::empty());
-            file.lines(&quoted).iter().for_each(|line| _ = writeln!(text, "{line}"));
+            add_heading(&mut text, &comment, "[file]");
+            add_lines(&mut text, file.lines());
         }
-        let values = [
-            ("table", Some(table.clone())),
-            ("key", Some(key.clone())),
-            ("term", shown(&plausible.log.term)),
-            ("index", shown(index)),
-            ("leader", shown(leader)),
-            ("codec", codec.clone()),
-        ];
-        let values = values.into_iter().filter_map(|(name, value)| Some((name, value?)));
-        add_section(&mut text, &comment(None), "[log]", values);
-        if let (Some(field), None) = (term, &plausible.log.term) {
+
+        let log = &self.log;
+        add_heading(&mut text, &comment(None), "[log]");
+        add_value(&mut text, "table", &log.table);
+        add_value(&mut text, "key", &log.key);
+        for (name, field) in
+            [("term", &plausible.log.term), ("index", &log.index), ("leader", &log.leader)]
+        {
+            if let Some(field) = field {
+                add_value(&mut text, name, field);
+            }
+        }
+        if let Some(codec) = &log.codec {
+            add_value(&mut text, "codec", codec);
+        }
+        if let (Some(field), None) = (&log.term, &plausible.log.term) {
             add_implausible(&mut text, "term", field);
         }
+
         for (record, kept) in self.records.iter().zip(&plausible.records) {
-            let place = [("table", record.table.clone()), ("key", record.key.clone())];
-            let fields = kept.fields.iter().map(|(role, it)| (role.as_str(), it.to_string()));
-            let values = place.into_iter().chain(fields);
-            add_section(&mut text, &comment(Some(record)), "[[record]]", values);
-            let others = record.fields.iter().filter(|(role, _)| !kept.fields.contains_key(role));
-            others.for_each(|(role, field)| add_implausible(&mut text, role.as_str(), field));
+            add_heading(&mut text, &comment(Some(record)), "[[record]]");
+            add_value(&mut text, "table", &record.table);
+            add_value(&mut text, "key", &record.key);
+            for (role, field) in &kept.fields {
+                add_value(&mut text, role.as_str(), field);
+            }
+            for (role, field) in &record.fields {
+                if !kept.has(*role) {
+                    add_implausible(&mut text, role.as_str(), field);
+                }
+            }
         }
         text
     }
 }
 
 fn add_implausible(text: &mut String, name: &str, field: &Field) {
-    _ = writeln!(text, "# {name} = \"{}\"  # implausible", escaped(&field.to_string(), true));
+    _ = writeln!(text, "# {name} = {}  # implausible", quoted(&field.to_string()));
 }
 
-fn add_section(
-    text: &mut String,
-    comment: &[String],
-    heading: &str,
-    values: impl Iterator<Item = (&'static str, String)>,
-) {
-    text.extend((!text.is_empty()).then_some('\n'));
-    comment.iter().for_each(|line| _ = writeln!(text, "# {}", escaped(line, false)));
+fn add_value(text: &mut String, name: &str, value: &impl ToString) {
+    _ = writeln!(text, "{name} = {}", quoted(&value.to_string()));
+}
+
+fn add_lines(text: &mut String, lines: Vec<String>) {
+    for line in lines {
+        _ = writeln!(text, "{line}");
+    }
+}
+
+fn add_heading(text: &mut String, comment: &[String], heading: &str) {
+    if !text.is_empty() {
+        text.push('\n');
+    }
+    for line in comment {
+        _ = writeln!(text, "# {}", escaped(line, false));
+    }
     _ = writeln!(text, "{heading}");
-    values.for_each(|(name, value)| _ = writeln!(text, "{name} = \"{}\"", escaped(&value, true)));
+}
+
+/// `text` as a string of TOML.
+pub(super) fn quoted(text: &str) -> String {
+    format!("\"{}\"", escaped(text, true))
 }
 
 /// Names from the file must stay text, in a terminal and in TOML.

@@ -1,20 +1,27 @@
-//! The logs of a redb file, read by a layout.
+//! The logs of a redb file, read by a layout. [`DescribedLog::open`] applies these rules:
+//!
+//! 1. The rows are sorted into the entries and the records of each group (`groups`). Unless a converted log
+//!    has recorded the layout, rows that it should have listed are added as records.
+//! 2. Entries and records that do not match the layout raise a doubt (`fit`), and so does an empty log
+//!    whose committed entries may be under other keys (`missed_entries`).
+//! 3. If a group has no term or no vote, the rest of the file is searched for rows that may hold them.
+//! 4. If a log may be purged and the layout has no purge mark, a row that may hold the mark raises a doubt.
+//! 5. The log is read without the fields in doubt, and each doubt becomes a finding.
+//!
+//! `printed` writes the layout file, which also has the fields in doubt.
 
 mod groups;
 mod missed_entries;
+mod printed;
 
-use crate::api::{Entries, Located, PrintedLayout, RedbFormat, StoreError, Unread};
-use crate::codec::ValueCodec;
-use crate::codec::openraft::Encoding;
-use crate::formats::redb::described::field::Value;
+use crate::api::{Entries, Located, RedbFormat, StoreError, Unread};
 use crate::formats::redb::described::find::{
     Hint, Lacks, find, place_of_purge_mark, places_of_vote, unlisted_records,
 };
 use crate::formats::redb::described::fit::{BadRow, Ends, EntryReader, misfits};
-use crate::formats::redb::described::layout::{RECORDS_MAX, Record, Role};
-use crate::formats::redb::described::reading::{Doubt, Reading, Subject, print};
+use crate::formats::redb::described::layout::{RECORDS_MAX, Role};
+use crate::formats::redb::described::reading::{Doubt, Reading, Subject};
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
-use crate::formats::redb::described::records::{Records, value_words};
 use crate::formats::redb::described::rows::{GroupRows, Row};
 use crate::formats::redb::heads::LeafReader;
 use crate::formats::redb::note::RedbNote;
@@ -22,7 +29,7 @@ use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::{TableRole, TableRoles};
 use crate::formats::redb::schemas;
 use crate::formats::redb::tables::Table;
-use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity, StableMap, Term};
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity};
 
 pub use groups::{Found, Group};
 
@@ -40,27 +47,26 @@ pub struct DescribedLog {
 }
 
 impl DescribedLog {
-    /// Opens the log by the layout that its contents show. `None` if nothing speaks of Raft.
+    /// Opens the log by the layout that its contents show. `None` if the file shows no sign of a Raft log.
     pub fn find(
         pages: &Pages,
         tables: &[Table],
         hint: &Hint,
     ) -> Result<Option<DescribedLog>, StoreError> {
         let Some(reading) = find(pages, tables, hint)? else { return Ok(None) };
-        let log = DescribedLog::open(pages, tables, reading)?;
-        // What one group has shown may not fit the next. The user need not mend that.
-        let mut log = match log.reading.without_misfit_marks() {
-            Some(reading) => DescribedLog::open(pages, tables, reading)?,
-            None => log,
-        };
-        let last = |group: &Group| Some(group.rows.as_ref()?.span.range.last().0);
-        let groups = Vec::from_iter(log.found.groups.values().map(|it| (&it.stable, last(it))));
-        log.description.doubt_commit(&groups);
+        let mut log = DescribedLog::open(pages, tables, reading)?;
+        // A field that one group has shown may not fit the next group. It then becomes unknown, so that the
+        // user does not have to correct it.
+        if let Some(reading) = log.reading.without_misfit_marks() {
+            log = DescribedLog::open(pages, tables, reading)?;
+        }
+        let groups = log.found.groups.values().map(|group| (&group.stable, group.last_index()));
+        log.description.doubt_commit(groups);
         Ok(Some(log))
     }
 
-    /// Finds the groups and the records that `reading` names among `tables`, and holds the layout
-    /// against them.
+    /// Finds the groups and the records that `reading` names among `tables`, and compares the
+    /// layout with them.
     ///
     /// # Errors
     /// `Refused` if the file lacks the table of the log, or has other types of keys.
@@ -69,32 +75,8 @@ impl DescribedLog {
         tables: &[Table],
         mut reading: Reading,
     ) -> Result<DescribedLog, StoreError> {
-        let (mut description, mut found) =
-            Found::read(pages, tables, &reading.layout, reading.types.as_ref())?;
-        // A recorded layout must read the file exactly as it was written.
-        if let Some(group) = found.groups.keys().next().filter(|_| reading.types.is_none()) {
-            let unlisted = unlisted_records(pages, tables, &description, group)?;
-            if !unlisted.is_empty() && reading.layout.records.len() + unlisted.len() <= RECORDS_MAX
-            {
-                reading.layout.records.extend(unlisted);
-                (description, found) = Found::read(pages, tables, &reading.layout, None)?;
-            }
-        }
-        for (number, group) in found.groups.values().enumerate() {
-            let with_terms = number < SAMPLED_GROUPS_MAX;
-            let (ends, doubt_about_terms) =
-                Ends::of(pages, &description.layout, group, with_terms)?;
-            let mut doubts = Vec::from_iter(doubt_about_terms);
-            doubts.extend(misfits(
-                Records { description: &description, stable: &group.stable },
-                ends,
-            ));
-            for doubt in doubts {
-                if reading.doubts.iter().all(|known| known.subject != doubt.subject) {
-                    reading.doubts.push(doubt);
-                }
-            }
-        }
+        let (mut description, found) = read_groups(pages, tables, &mut reading)?;
+        add_misfits(pages, &description, &found, &mut reading.doubts)?;
         let are_keys_assumed = reading.doubts.iter().any(|doubt| doubt.subject == Subject::Keys);
         reading.doubts.extend(missed_entries::doubt(
             pages,
@@ -102,30 +84,11 @@ impl DescribedLog {
             &found,
             are_keys_assumed,
         )?);
-        let lacks = |role| {
-            let mut all = found.groups.values();
-            all.any(|it| !has_record(&description, &it.stable, role))
-        };
-        // "No vote" is what a wrong reading shows too, so another row may still hold one.
-        let has_no_vote = |group: &Group| {
-            let records = Records { description: &description, stable: &group.stable };
-            let mut votes = description.layout.fields(Role::Vote);
-            votes.all(|(record, field)| records.read(record, field) == Some(Value::None))
-        };
-        let lacks = Lacks {
-            term: lacks(Role::CurrentTerm),
-            vote: lacks(Role::Vote),
-            has_entries: found.groups.values().any(|group| group.rows.is_some()),
-        };
-        let is_open = lacks.term || lacks.vote || found.groups.values().any(has_no_vote);
-        let places_of_vote =
-            if is_open { places_of_vote(pages, tables, &description, lacks)? } else { Vec::new() };
+        let places_of_vote = other_places_of_vote(pages, tables, &description, &found)?;
         // The layout may be from a node that has not purged its log yet.
-        let is_purged =
-            |group: &Group| group.rows.as_ref().is_none_or(|it| it.span.range.first().0 > 1);
         let may_lack_mark = reading.types.is_none() && !reading.layout.has(Role::Purged);
         if may_lack_mark
-            && found.groups.values().any(is_purged)
+            && found.groups.values().any(Group::may_be_purged)
             && let Some(place) = place_of_purge_mark(pages, tables, &description)?
         {
             let words = format!(
@@ -149,7 +112,9 @@ impl DescribedLog {
     /// Gives the only log of the file the name of a group, in a directory with a file for each.
     pub fn name_group(&mut self, name: &GroupId) {
         if let Some(mut group) = self.found.groups.remove(&GroupId::Unnamed) {
-            group.rows.iter_mut().for_each(|rows| rows.group = name.clone());
+            if let Some(rows) = &mut group.rows {
+                rows.group = name.clone();
+            }
             self.found.groups.insert(name.clone(), group);
         }
     }
@@ -165,9 +130,9 @@ impl DescribedLog {
 
     /// A sentence for the operator, if a purge mark is only an index and so is no compaction mark.
     pub fn mark_without_term(&self) -> Option<String> {
-        let (record, _) = self.description.layout.fields(Role::Purged).next()?;
+        let record = self.description.layout.record_with(Role::Purged)?;
         let index = self.found.groups.values().take(SAMPLED_GROUPS_MAX).find_map(|group| {
-            let records = Records { description: &self.description, stable: &group.stable };
+            let records = self.description.records(&group.stable);
             let has_term = records.number(Role::PurgedTerm).is_some()
                 || self.state(group, &RedbNote::default()).compacted.is_some();
             records.number(Role::Purged).filter(|index| *index > 0 && !has_term)
@@ -195,61 +160,39 @@ impl DescribedLog {
     }
 
     pub fn unread(&self) -> Unread {
-        let words = |is_guess| {
-            let doubts = self.reading.doubts.iter().filter(|doubt| doubt.is_guess == is_guess);
-            doubts.map(|doubt| doubt.words.clone()).collect()
-        };
-        let of_vote =
-            self.reading.doubts.iter().filter(|it| !it.is_guess && it.subject == Subject::Vote);
-        let is_absent_vote = |doubt: &&Doubt| {
-            doubt.is_guess && doubt.subject == Subject::Vote && !self.has(Role::CurrentTerm)
-        };
-        Unread {
-            absent_vote: self
-                .reading
-                .doubts
-                .iter()
-                .find(is_absent_vote)
-                .map(|doubt| doubt.words.clone()),
-            guesses: words(true),
-            misfits: words(false),
-            misfits_of_vote: of_vote.map(|doubt| doubt.words.clone()).collect(),
+        let mut unread = Unread {
             places_of_vote: self.places_of_vote.clone(),
             may_hold_purge_mark: true,
+            ..Unread::default()
+        };
+        for Doubt { subject, words, is_guess, .. } in &self.reading.doubts {
+            let is_about_vote = *subject == Subject::Vote;
+            if *is_guess {
+                unread.guesses.push(words.clone());
+                if is_about_vote && !self.has(Role::CurrentTerm) {
+                    unread.absent_vote.get_or_insert(words.clone());
+                }
+            } else {
+                unread.misfits.push(words.clone());
+                if is_about_vote {
+                    unread.misfits_of_vote.push(words.clone());
+                }
+            }
         }
+        unread
     }
 
     /// The warnings about what was not read.
     pub fn warnings(&self) -> Vec<Finding> {
-        let of_doubt = |Doubt { subject, words, .. }: &Doubt| match subject {
-            Subject::Terms => (Code::UNDECODABLE, format!("the terms are not checked: {words}")),
-            Subject::Vote => {
-                (Code::MISSING_TERM, format!("term and vote are not checked: {words}"))
-            }
-            Subject::Keys | Subject::Emptiness => (Code::UNDECODABLE, words.clone()),
-            Subject::Record(_) => {
-                (Code::IMPOSSIBLE_STATE, format!("a record is not checked: {words}"))
-            }
-        };
-        let mut found: Vec<_> = self.reading.doubts.iter().map(of_doubt).collect();
-        let lacks = |code| found.iter().all(|(known, _)| *known != code);
-        let unread_vote = unread_vote(&self.unread()).filter(|_| lacks(Code::MISSING_TERM));
-        if lacks(Code::UNDECODABLE) && !self.has_terms() {
-            found.push((
-                Code::UNDECODABLE,
-                "the terms are not checked: the layout has no `term`".to_owned(),
-            ));
+        let mut findings = Vec::from_iter(self.reading.doubts.iter().map(finding_of));
+        if !self.has_terms() && findings.iter().all(|finding| finding.code != Code::UNDECODABLE) {
+            let words = "the terms are not checked: the layout has no `term`".to_owned();
+            findings.push(warning(Code::UNDECODABLE, words));
         }
-        let mut faults =
-            Vec::from_iter(found.into_iter().map(|(code, words)| warning(code, words)));
-        for (fault, doubt) in faults.iter_mut().zip(&self.reading.doubts) {
-            // The warning about the term and vote already names the cause.
-            if doubt.is_dependent && doubt.subject == Subject::Terms {
-                fault.severity = Severity::Info;
-            }
+        if findings.iter().all(|finding| finding.code != Code::MISSING_TERM) {
+            findings.extend(unread_vote(&self.unread()));
         }
-        faults.extend(unread_vote);
-        faults
+        findings
     }
 
     pub fn note(&self, format: RedbFormat) -> RedbNote {
@@ -298,15 +241,16 @@ impl DescribedLog {
         pages: &'l Pages,
     ) -> impl Iterator<Item = (&'l str, &'l GroupId, LeafReader<'l>)> {
         self.found.groups.values().filter_map(move |group| {
-            let rows = group
-                .rows
-                .as_ref()
-                .filter(|it| it.log.key.is_ordered() && !it.log.key.has_group())?;
-            let (reader, log) = (self.reader(rows), &rows.log);
+            let rows = group.rows.as_ref()?;
+            let log = &rows.log;
+            if !log.key.is_ordered() || log.key.has_group() {
+                return None;
+            }
+            let reader = self.reader(rows);
             let read: LeafReader<'l> = Box::new(move |leaf, checked| {
                 (0..leaf.row_count()).all(|row| {
                     let Some((_, index)) = log.entry_key(leaf.key(row)) else { return true };
-                    let Row { value, place, .. } = log.row(pages, (leaf, row), index);
+                    let Row { value, place, .. } = log.row(pages, leaf, row, index);
                     let Ok(entry) = reader.entry(index, value) else { return false };
                     checked.push_if_sound(Ok(Located {
                         entry,
@@ -320,141 +264,98 @@ impl DescribedLog {
     }
 
     pub fn roles(&self) -> TableRoles {
-        let is_one_group = self.found.groups.len() == 1;
-        let group = self.found.groups.keys().next().filter(|_| is_one_group);
+        let groups = &self.found.groups;
+        let group = if groups.len() == 1 { groups.keys().next() } else { None };
         let role = |table: &Table| {
             let is_log = self.description.is_log_table(table);
             (table.name.clone(), TableRole { is_log, group: group.cloned(), key: None })
         };
         TableRoles::known(self.found.own.iter().map(role).collect())
     }
-
-    /// The layout file. Every row is read for it. `codec` is the application's, if that is certain.
-    pub fn printed(
-        &self,
-        pages: &Pages,
-        format: RedbFormat,
-        codec: Option<ValueCodec>,
-    ) -> Result<PrintedLayout, StoreError> {
-        let mut doubts: Vec<String> =
-            self.reading.doubts.iter().map(|it| it.words.clone()).collect();
-        let (layout, mut count, mut terms) = (&self.reading.layout, 0u64, None::<(Term, Term)>);
-        let whole = RecordedLayout::new(layout.clone(), self.description.types.clone());
-        let mut breaks_rules = false;
-        for group in self.found.groups.values() {
-            let Some(rows) = &group.rows else { continue };
-            let reader = EntryReader::new(layout, rows.log.value.clone());
-            let current = Records { description: &whole, stable: &group.stable }.hard_state().term;
-            let mut previous = Term(0);
-            for row in rows.rows(pages, IndexRange::ALL) {
-                let row = row?;
-                match reader.term(row.index, &row.value) {
-                    Ok(term) => {
-                        breaks_rules |=
-                            term < previous || current.is_some_and(|current| term > current);
-                        previous = term;
-                        terms =
-                            Some(terms.map_or((term, term), |(low, high)| {
-                                (term.min(low), term.max(high))
-                            }))
-                    }
-                    Err(BadRow { why, .. }) if doubts.is_empty() => {
-                        doubts.push(format!("entry {} {why}", row.index))
-                    }
-                    Err(_) => continue,
-                }
-                count += 1;
-            }
-        }
-        // A layout file is trusted, so a wrong guess in it would make a healthy log look damaged.
-        if breaks_rules && self.reading.doubts.iter().any(Doubt::is_guessed_term) {
-            doubts.push(
-                "the guessed fields are commented out, because with them a term would decrease or \
-                 exceed the current term. If they are right, the log is damaged"
-                    .to_owned(),
-            );
-        }
-        doubts.extend(self.reading.guessed_fields.iter().map(|doubt| doubt.words.clone()));
-        if !self.places_of_vote.is_empty() {
-            let places = self.unread().places_words();
-            doubts.push(format!(
-                "add `current_term` or `vote` to the record that holds it: {places}"
-            ));
-        }
-        let about_log = match (terms.filter(|_| layout.log.term.is_some()), &layout.log.index) {
-            (None, _) => format!("{count} entries. The position of their terms is unknown."),
-            (Some((low, high)), None) => {
-                format!("{count} entries have the terms {low} to {high} here.")
-            }
-            (Some((low, high)), Some(_)) => {
-                format!(
-                    "{count} entries have the terms {low} to {high} here, and their keys as index."
-                )
-            }
-        };
-        let evidence = |record: Option<&Record>| {
-            record.map_or(vec![about_log.clone()], |it| self.evidence(it))
-        };
-        let groups = self.found.groups.values().take(SAMPLED_GROUPS_MAX);
-        let last = self
-            .found
-            .groups
-            .values()
-            .filter_map(|it| Some(it.rows.as_ref()?.span.range.last().0))
-            .max();
-        let stables = groups.map(|group| &group.stable);
-        let mut printed = whole.with_file_section((format, last), stables.clone());
-        let mut plausible = self.reading.plausible(breaks_rules);
-        if let Some(codec @ ValueCodec::Openraft(Encoding::Bincode2, _)) = codec {
-            for layout in [&mut printed, &mut plausible] {
-                *layout = layout.in_bincode();
-                layout.log.codec = Some(codec.as_str().to_owned());
-            }
-        }
-        if !self.reading.is_given {
-            let all = self.reading.doubts.iter().chain(&self.reading.guessed_fields);
-            for doubt in all.filter(|doubt| doubt.is_guess) {
-                printed.guessed.add_subject(&plausible, &doubt.subject);
-            }
-            if let Some(doubt) =
-                whole.doubt_about_varints(last, stables).filter(|_| codec.is_none())
-            {
-                printed.guessed.add_varints(&plausible);
-                doubts.push(doubt);
-            }
-            // A record whose vote is in doubt has a role, although the description lacks it.
-            let guessed = self.description.guessed.clone();
-            doubts.extend(RecordedLayout { guessed, ..whole }.mark_guesses_in(&mut printed));
-        }
-        Ok(print(&printed, &plausible, doubts, &evidence))
-    }
-
-    /// The bytes of a record in the first group that has it, and what is read in them.
-    fn evidence(&self, record: &Record) -> Vec<String> {
-        let (key, mut groups) = (record.stable_key(), self.found.groups.values());
-        let Some((stable, value)) = groups.find_map(|it| Some((&it.stable, it.stable.get(&key)?)))
-        else {
-            return Vec::new();
-        };
-        let records = Records { description: &self.description, stable };
-        let read = |(role, field): (&Role, _)| {
-            let value = records.read(record, field);
-            format!(
-                "{} {}",
-                role.as_str(),
-                value.map_or("not read".to_owned(), |it| value_words(&it))
-            )
-        };
-        let values: Vec<String> = record.fields.iter().map(read).collect();
-        match values.is_empty() {
-            true => vec![format!("{} bytes, which are copied unchanged.", value.bytes.len())],
-            false => vec![format!("{} bytes: {}.", value.bytes.len(), values.join(", "))],
-        }
-    }
 }
 
-fn has_record(description: &RecordedLayout, stable: &StableMap, role: Role) -> bool {
-    description.layout.fields(role).any(|(record, _)| stable.contains_key(&record.stable_key()))
+/// Sorts the rows by the layout of `reading`, after adding the records that the layout should have listed.
+fn read_groups(
+    pages: &Pages,
+    tables: &[Table],
+    reading: &mut Reading,
+) -> Result<(RecordedLayout, Found), StoreError> {
+    let (description, found) = Found::read(pages, tables, &reading.layout, reading.types.as_ref())?;
+    // A recorded layout must read the file exactly as it was written.
+    if reading.types.is_none()
+        && let Some(group) = found.groups.keys().next()
+    {
+        let unlisted = unlisted_records(pages, tables, &description, group)?;
+        if !unlisted.is_empty() && reading.layout.records.len() + unlisted.len() <= RECORDS_MAX {
+            reading.layout.records.extend(unlisted);
+            return Found::read(pages, tables, &reading.layout, None);
+        }
+    }
+    Ok((description, found))
+}
+
+/// Adds the first misfit about each subject that has no doubt yet.
+fn add_misfits(
+    pages: &Pages,
+    description: &RecordedLayout,
+    found: &Found,
+    doubts: &mut Vec<Doubt>,
+) -> Result<(), StoreError> {
+    for (number, group) in found.groups.values().enumerate() {
+        let with_terms = number < SAMPLED_GROUPS_MAX;
+        let (ends, about_terms) = Ends::of(pages, &description.layout, group, with_terms)?;
+        let about_records = misfits(description.records(&group.stable), ends);
+        for doubt in about_terms.into_iter().chain(about_records) {
+            if doubts.iter().all(|known| known.subject != doubt.subject) {
+                doubts.push(doubt);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The rows outside the layout that may hold a term or a vote. They are only searched for if the layout
+/// finds none in some group.
+fn other_places_of_vote(
+    pages: &Pages,
+    tables: &[Table],
+    description: &RecordedLayout,
+    found: &Found,
+) -> Result<Vec<String>, StoreError> {
+    let mut lacks = Lacks { term: false, vote: false, has_entries: false };
+    let mut reads_no_vote = false;
+    for Group { rows, stable } in found.groups.values() {
+        let lacks_row =
+            |role| !description.layout.fields(role).any(|(record, _)| record.is_in(stable));
+        lacks.term |= lacks_row(Role::CurrentTerm);
+        lacks.vote |= lacks_row(Role::Vote);
+        lacks.has_entries |= rows.is_some();
+        // A wrong layout also reads "no vote", so another row may still hold a vote.
+        reads_no_vote = reads_no_vote || description.records(stable).has_no_value(Role::Vote);
+    }
+    if lacks.term || lacks.vote || reads_no_vote {
+        return places_of_vote(pages, tables, description, lacks);
+    }
+    Ok(Vec::new())
+}
+
+fn finding_of(doubt: &Doubt) -> Finding {
+    let words = &doubt.words;
+    match doubt.subject {
+        Subject::Terms => {
+            // A dependent doubt follows from the warning about the term and vote, which names the cause.
+            let severity = if doubt.is_dependent { Severity::Info } else { Severity::Warning };
+            Finding::note(Code::UNDECODABLE, format!("the terms are not checked: {words}"))
+                .as_severity(severity)
+        }
+        Subject::Vote => {
+            warning(Code::MISSING_TERM, format!("term and vote are not checked: {words}"))
+        }
+        Subject::Keys | Subject::Emptiness => warning(Code::UNDECODABLE, words.clone()),
+        Subject::Record(_) => {
+            warning(Code::IMPOSSIBLE_STATE, format!("a record is not checked: {words}"))
+        }
+    }
 }
 
 /// The warning for rows that may hold a term or a vote.

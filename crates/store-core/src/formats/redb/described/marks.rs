@@ -3,10 +3,9 @@
 use crate::codec::ValueCodec;
 use crate::codec::openraft::{is_granted, without_grant};
 use crate::formats::embedded::RustLibrary;
-use crate::formats::redb::described::field::{Step, Value};
+use crate::formats::redb::described::field::{Field, Value};
 use crate::formats::redb::described::layout::{Record, Role};
 use crate::formats::redb::described::recorded::RecordedLayout;
-use crate::formats::redb::described::records::Records;
 use raftlog_model::{LogIndex, LogState, StableMap, StableValue};
 
 impl RecordedLayout {
@@ -24,7 +23,7 @@ impl RecordedLayout {
 
     /// `None` if neither a field nor the codec shows the grant, or if a FastLog has a later vote than the records.
     pub(in crate::formats) fn is_vote_granted(&self, state: &LogState) -> Option<bool> {
-        let records = Records { description: self, stable: &state.stable };
+        let records = self.records(&state.stable);
         if records.hard_state().term != state.hard.term {
             return None;
         }
@@ -32,8 +31,7 @@ impl RecordedLayout {
             return Some(flag != 0);
         }
         let ValueCodec::Openraft(encoding, form) = self.layout.codec()? else { return None };
-        let (record, _) = self.layout.fields(Role::Vote).next()?;
-        is_granted(encoding, form, &state.stable.get(&record.stable_key())?.bytes)
+        is_granted(encoding, form, self.layout.record_with(Role::Vote)?.bytes_in(&state.stable)?)
     }
 
     /// The records of a granted vote, without the grant. `None` if one of them cannot be written.
@@ -41,18 +39,19 @@ impl RecordedLayout {
         &self,
         stable: &StableMap,
     ) -> Option<StableMap> {
-        let records = Records { description: self, stable };
+        let records = self.records(stable);
         let mut changed = StableMap::new();
         for (record, _) in self.layout.fields(Role::Granted) {
-            if stable.contains_key(&record.stable_key()) {
+            if record.is_in(stable) {
                 let vote = records.written(record, &[(Role::Granted, Value::Number(0))], None)?;
                 changed.insert(record.stable_key(), StableValue::bytes(&vote));
             }
         }
+        // Without a field for the grant, only the codec can remove it.
         if changed.is_empty() {
             let ValueCodec::Openraft(encoding, form) = self.layout.codec()? else { return None };
-            let (record, _) = self.layout.fields(Role::Vote).next()?;
-            let vote = without_grant(encoding, form, &stable.get(&record.stable_key())?.bytes)?;
+            let record = self.layout.record_with(Role::Vote)?;
+            let vote = without_grant(encoding, form, record.bytes_in(stable)?)?;
             changed.insert(record.stable_key(), StableValue::bytes(&vote));
         }
         Some(changed)
@@ -60,7 +59,7 @@ impl RecordedLayout {
 
     /// The last entry that a record says is purged or in a snapshot, even if its term is not known.
     pub(in crate::formats) fn covered(&self, stable: &StableMap) -> Option<LogIndex> {
-        let records = Records { description: self, stable };
+        let records = self.records(stable);
         let before_first = records.number(Role::FirstIndex).and_then(|first| first.checked_sub(1));
         let marked = records.number(Role::Snapshot).max(records.number(Role::Purged));
         marked.max(before_first).map(LogIndex)
@@ -68,7 +67,7 @@ impl RecordedLayout {
 
     /// The index in the purge mark, even if its term is not known.
     pub(crate) fn purged_index(&self, stable: &StableMap) -> Option<LogIndex> {
-        Records { description: self, stable }.number(Role::Purged).map(LogIndex)
+        self.records(stable).number(Role::Purged).map(LogIndex)
     }
 
     /// Whether no purge is recorded. If the layout has no place for the mark, that is known only if it
@@ -80,9 +79,7 @@ impl RecordedLayout {
     ) -> bool {
         let layout = &self.layout;
         if layout.has(Role::Purged) {
-            let records = Records { description: self, stable };
-            let mut marks = layout.fields(Role::Purged);
-            return marks.all(|(record, field)| records.read(record, field) == Some(Value::None));
+            return self.records(stable).has_no_value(Role::Purged);
         }
         !has_other_rows && !stable.is_empty() && layout.records.iter().all(is_vote_or_commit)
     }
@@ -93,7 +90,7 @@ impl RecordedLayout {
         stable: &StableMap,
         commit: LogIndex,
     ) -> Option<StableMap> {
-        let records = Records { description: self, stable };
+        let records = self.records(stable);
         let change = [(Role::Commit, Value::Number(commit.0.into()))];
         let mut changed = stable.clone();
         for (record, _) in self.layout.fields(Role::Commit) {
@@ -105,9 +102,9 @@ impl RecordedLayout {
 }
 
 fn is_protobuf_hard_state(record: &Record) -> bool {
-    [Role::CurrentTerm, Role::Vote, Role::Commit].iter().all(|role| {
-        record.fields.get(role).is_some_and(|field| matches!(field.steps[..], [Step::Protobuf(_)]))
-    })
+    [Role::CurrentTerm, Role::Vote, Role::Commit]
+        .iter()
+        .all(|role| record.fields.get(role).is_some_and(Field::is_protobuf))
 }
 
 fn is_vote_or_commit(record: &Record) -> bool {

@@ -1,12 +1,31 @@
-//! Logs of programs that raftlog does not know by name.
+//! Logs of applications that raftlog does not know by name.
 //!
-//! A conversion needs two facts about a row, its index and its term, and two about a node, its term
-//! and its vote. So rows and records stay bytes, and a [`LogLayout`] only says where these numbers are.
-//! One such value is found by `find` or given by the user, held against the file by `fit`, kept in
-//! the note of a FastLog, and used by `rollback` and `write`.
+//! A conversion needs two facts about an entry, its index and its term, and two about a node, its term
+//! and its vote. So the rows of the redb file stay bytes, and raftlog only learns where these numbers are.
 //!
-//! `field` and `key` are the two small languages of a layout. `rows` walks the entries, `records`
-//! reads and updates the rest, and `log` puts both together.
+//! # Terms
+//! - A *layout* ([`LogLayout`]) names the table and the keys of the entries, and lists the records.
+//! - A *record* is a row that belongs to the log but is no entry. Its *stable key* is `TABLE/KEY`.
+//! - A *field* says where one value is in a row, and its *role* says what that value means.
+//! - A *description* ([`RecordedLayout`]) is a layout with the types of its tables and what is known about
+//!   its origin. A converted log keeps it in its note.
+//! - A *reading* is a layout with its *doubts*. A doubt is either a *guess*, which the user can confirm,
+//!   or a *misfit*, which means that the layout does not match the file.
+//!
+//! # Rules
+//! 1. A layout is found in the file (`find`), given by the user (`layout`, `file_section`), or taken from
+//!    a FastLog, a backup or a journal (`confirmed`). A caller that needs decoded entries prefers a named
+//!    encoding that agrees with the layout (`optional`).
+//! 2. The layout is compared with the file (`fit`). Fields in doubt are not used to read (`reading`).
+//! 3. `log` reads the entries (`rows`) and the records (`records`), and `salvage` does so in a damaged
+//!    file. `marks` and `coverage` answer questions about the vote and the purge mark.
+//! 4. A conversion copies the rows unchanged, and stores the description (`recorded`). On FastLog, the
+//!    application either goes on writing its records (`newest_vote`) or uses an adapter (`for_adapter`).
+//! 5. A rollback updates the records (`rollback`), and writes all rows back (`write`). A field that is
+//!    only a guess is an obstacle to the rollback (`guesses`).
+//!
+//! `field` and `key` are the two small languages of a layout. `parts` examines the bytes of a row that no
+//! field describes.
 
 mod confirmed;
 mod coverage;

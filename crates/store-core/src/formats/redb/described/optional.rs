@@ -7,7 +7,7 @@ use crate::formats::redb::described::layout::LogLayout;
 use crate::formats::redb::described::reading::Given;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::schemas;
-use raftlog_model::{ByteOrder, GroupId, IndexRange, LogState, StableMap, StableValue};
+use raftlog_model::{ByteOrder, GroupId, IndexRange, LogState, StableMap};
 
 impl LogLayout {
     /// `schema` for a caller that wants decoded entries. A layout in it is checked against the file,
@@ -25,13 +25,20 @@ impl RecordedLayout {
     /// The records in `stable` as the keys of hashicorp/raft. `None` unless the layout has that codec
     /// and one table for all records.
     pub fn keys_of_hashicorp(&self, stable: &StableMap) -> Option<StableMap> {
-        let table = self.layout.records.first().map(|record| format!("{}/", record.table));
-        let plain = |(key, value): (&Vec<u8>, &StableValue)| {
-            let key =
-                key.strip_prefix(table.as_ref()?.as_bytes()).filter(|it| !it.contains(&b'{'))?;
-            Some((key.to_vec(), stable_value(key, value.bytes.clone(), ByteOrder::Big)))
-        };
-        (self.layout.codec()? == ValueCodec::RaftLog).then(|| stable.iter().map(plain).collect())?
+        if self.layout.codec()? != ValueCodec::RaftLog {
+            return None;
+        }
+        let mut keys = StableMap::new();
+        for (stable_key, value) in stable {
+            let table = &self.layout.records.first()?.table;
+            let key = stable_key.strip_prefix(table.as_bytes())?.strip_prefix(b"/")?;
+            // A key with a placeholder is a pattern, and not the key that the application uses.
+            if key.contains(&b'{') {
+                return None;
+            }
+            keys.insert(key.to_vec(), stable_value(key, value.bytes.clone(), ByteOrder::Big));
+        }
+        Some(keys)
     }
 }
 
@@ -42,25 +49,24 @@ pub fn without_optional_layout(
 ) -> Option<RedbSchema> {
     let layout = Given::in_schema(given).filter(|given| given.is_optional)?.layout;
     let plain = given.without_schema();
-    let (described, named) = (open(given).ok()?, open(&plain).ok()?);
+    let described = open(given).ok()?;
+    let named = open(&plain).ok()?;
     let groups = described.groups().ok()?;
     let codec = schemas::named(named.profile().schema)?.codec;
     let agrees = layout.codec().is_none_or(|own| own == codec)
         && described.unread().doubts().next().is_none()
         && named.groups().ok()? == groups
-        && groups.iter().all(|group| confirms((&*described, &*named), group) == Some(true));
+        && groups.iter().all(|group| confirms(&*described, &*named, group) == Some(true));
     agrees.then_some(plain)
 }
 
 /// Whether `named` has each value that the layout reads in `described`.
-pub(super) fn confirms(
-    (described, named): (&dyn Store, &dyn Store),
-    group: &GroupId,
-) -> Option<bool> {
+pub(super) fn confirms(described: &dyn Store, named: &dyn Store, group: &GroupId) -> Option<bool> {
     fn is_in<T: PartialEq>(own: Option<T>, other: Option<T>) -> bool {
         own.is_none() || own == other
     }
-    let (own, other) = (described.state(group).ok()?, named.state(group).ok()?);
+    let own = described.state(group).ok()?;
+    let other = named.state(group).ok()?;
     let last_term = |store: &dyn Store| {
         let mut heads = store.heads(group, IndexRange::single(own.bounds?.last())).ok()?;
         let term = heads.next()?.ok()?.head.term;

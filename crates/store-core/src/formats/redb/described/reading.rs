@@ -52,6 +52,7 @@ pub enum Subject {
     Record(Vec<u8>),
 }
 
+/// A reason not to trust a part of a layout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Doubt {
     pub subject: Subject,
@@ -80,6 +81,7 @@ impl Doubt {
     }
 }
 
+/// A layout for one file, with the doubts about it.
 #[derive(Clone, Debug)]
 pub struct Reading {
     pub layout: LogLayout,
@@ -99,7 +101,7 @@ impl Reading {
     /// For a file that has none of the tables yet. `None` unless each group has its own table for entries,
     /// and the layout gives the types of that table.
     pub fn before_first_group(self) -> Option<Reading> {
-        let types = self.layout.file.as_ref()?.types().ok()?;
+        let types = self.layout.file_types();
         let table = &self.layout.log.table;
         if !table.contains(GROUP) || !types.contains_key(table) {
             return None;
@@ -140,8 +142,11 @@ impl Reading {
             let subject = Subject::Record(record.stable_key());
             if self.doubts.iter().any(|doubt| doubt.subject == subject) {
                 record.fields.retain(|role, _| !role.is_part_of_id());
-                let marks = record.fields.iter_mut().filter(|(role, _)| !role.is_term_or_vote());
-                marks.for_each(|(_, field)| *field = Field::unknown());
+                for (role, field) in &mut record.fields {
+                    if !role.is_term_or_vote() {
+                        *field = Field::unknown();
+                    }
+                }
             }
         }
         reading.doubts.retain(|doubt| !matches!(doubt.subject, Subject::Record(_)));
@@ -157,25 +162,24 @@ impl Reading {
     /// With `breaks_rules`, that is every guess about a term.
     pub(super) fn plausible(&self, breaks_rules: bool) -> LogLayout {
         let is_left_out =
-            |doubt: &&Doubt| doubt.is_implausible || breaks_rules && doubt.is_guessed_term();
+            |doubt: &&Doubt| doubt.is_implausible || (breaks_rules && doubt.is_guessed_term());
         self.without(self.doubts.iter().filter(is_left_out))
     }
 
+    /// The layout without the fields that these `doubts` are about.
     fn without<'d>(&self, doubts: impl Iterator<Item = &'d Doubt>) -> LogLayout {
         let mut layout = self.layout.clone();
         for Doubt { subject, .. } in doubts {
             if *subject == Subject::Terms {
-                (layout.log.term, layout.log.index, layout.log.codec) = (None, None, None);
+                layout.log.term = None;
+                layout.log.index = None;
+                layout.log.codec = None;
             }
             for record in &mut layout.records {
                 let is_meant = *subject == Subject::Record(record.stable_key());
-                let has_vote = record.fields.keys().any(|role| role.is_term_or_vote());
-                // The position of a field rests on those of the others in its record.
-                let rests_on_vote = |role: &Role, field: &Field| {
-                    role.is_term_or_vote() || has_vote && !field.is_named()
-                };
+                let has_vote = record.has_term_or_vote();
                 record.fields.retain(|role, field| match subject {
-                    Subject::Vote => !rests_on_vote(role, field),
+                    Subject::Vote => !depends_on_vote(*role, field, has_vote),
                     // The commit index cannot be compared with entries that were not found.
                     Subject::Emptiness => role.family() != Role::Commit,
                     _ => role.is_term_or_vote() || !is_meant,
@@ -186,8 +190,14 @@ impl Reading {
     }
 }
 
-/// `evidence` gives the comment for the log (`None`) or a record. Fields that `plausible` lacks are
-/// commented out.
+/// Whether a doubt about the term and the vote extends to `field`. `is_beside_vote` says that its record
+/// has the term or the vote: the position of a field without a name then depends on theirs.
+pub(super) fn depends_on_vote(role: Role, field: &Field, is_beside_vote: bool) -> bool {
+    role.is_term_or_vote() || (is_beside_vote && !field.is_named())
+}
+
+/// The layout file. `evidence` gives the comment for the log (`None`) or a record. Fields that
+/// `plausible` lacks are commented out.
 pub(super) fn print(
     layout: &LogLayout,
     plausible: &LogLayout,

@@ -1,4 +1,10 @@
-//! What a converted log records about the redb file that it came from.
+//! What a converted log records about the redb file that it came from, and what follows from that:
+//!
+//! - A table goes with the log if its name and both its types are recorded ([`RecordedLayout::pattern_of`]).
+//! - When the state machine gets a file of its own, [`RecordedLayout::keeps`] decides which records stay
+//!   with the log.
+//! - The printed layout also says what the old file has shown about the application, so that it can serve
+//!   a node that never had such a file ([`RecordedLayout::with_file_section`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +19,6 @@ use crate::formats::redb::described::key::{GROUP, KeyPattern};
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
 use crate::formats::redb::described::parts::Part;
 use crate::formats::redb::described::reading::{Given, print};
-use crate::formats::redb::described::records::Records;
 use crate::formats::redb::note::{RedbNote, shows_commit};
 use crate::formats::redb::schemas;
 use crate::formats::redb::tables::Table;
@@ -24,6 +29,7 @@ use raftlog_model::{Dialect, Entry, LogState, SharedBytes, StableMap};
 /// The schema of every log that is read by a layout.
 pub const SCHEMA_NAME: &str = "layout";
 
+/// A layout with the types of its tables, and what is known about its origin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedLayout {
     pub(in crate::formats) layout: LogLayout,
@@ -64,8 +70,9 @@ pub(super) fn table_names(pattern: &str) -> Names {
 
 impl RecordedLayout {
     pub(super) fn new(layout: LogLayout, types: BTreeMap<String, TableTypes>) -> RecordedLayout {
-        let incomplete = layout.file.as_ref().map(|it| it.incomplete.clone()).unwrap_or_default();
-        let no_commit = layout.file.as_ref().is_some_and(|it| it.no_commit);
+        let file = layout.file.as_ref();
+        let incomplete = file.map(|file| file.incomplete.clone()).unwrap_or_default();
+        let no_commit = file.is_some_and(|file| file.no_commit);
         RecordedLayout {
             guessed: layout.open_guesses(),
             layout,
@@ -79,10 +86,17 @@ impl RecordedLayout {
         }
     }
 
+    /// Whether the user has given this layout, at the conversion or for the rollback.
+    pub(super) fn is_declared(&self) -> bool {
+        self.is_confirmed || self.is_corrected
+    }
+
     /// The description of a group that was read by a layout.
     pub fn of(state: &LogState) -> Option<RecordedLayout> {
-        let is_described = state.schema.as_deref() == Some(SCHEMA_NAME);
-        is_described.then(|| RedbNote::read(&state.note).described).flatten()
+        if state.schema.as_deref()? != SCHEMA_NAME {
+            return None;
+        }
+        RedbNote::read(&state.note).described
     }
 
     /// The layout file of a converted group, also after an adapter has opened it.
@@ -92,7 +106,7 @@ impl RecordedLayout {
         let last = note.left_with.map(|(_, last)| last);
         let mut description = note.described?;
         description.doubt_commit_of_earlier_release(state, last);
-        let mut layout = description.with_file_section((format, last), [&state.stable]);
+        let mut layout = description.with_file_section(format, last, [&state.stable]);
         let mut doubts = description.mark_guesses_in(&mut layout);
         if !description.is_confirmed
             && let Some(doubt) = description.doubt_about_varints(last, [&state.stable])
@@ -105,7 +119,7 @@ impl RecordedLayout {
 
     /// Whether no record in `stable` has a number in which postcard and bincode 2 differ.
     pub(super) fn reads_same_in_bincode(&self, stable: &StableMap) -> bool {
-        let records = Records { description: self, stable };
+        let records = self.records(stable);
         self.layout.records.iter().all(|record| {
             let read = |field: &Field| records.read(record, field);
             record.fields.values().all(|field| read(field) == read(&field.in_bincode()))
@@ -121,48 +135,59 @@ impl RecordedLayout {
     ) -> Option<String> {
         /// Both write a smaller number as one byte.
         const DIFFERENT_FROM: u64 = 128;
-        let is_same = |stable| self.reads_same_in_bincode(stable);
         let mut fields = self.layout.records.iter().flat_map(|record| record.fields.values());
-        let rows_tell = self.layout.log.index.is_some() && last >= Some(DIFFERENT_FROM);
-        (fields.any(|it| it.in_bincode() != *it) && !rows_tell && groups.into_iter().all(is_same))
-            .then(|| {
-                "raftlog cannot determine whether the numbers are `varint` or `bincode`: if the \
-             application uses bincode 2, replace each `varint`"
-                    .to_owned()
-            })
+        let has_varints = fields.any(|field| field.in_bincode() != *field);
+        let is_shown_by_rows = self.layout.log.index.is_some() && last >= Some(DIFFERENT_FROM);
+        if !has_varints
+            || is_shown_by_rows
+            || groups.into_iter().any(|stable| !self.reads_same_in_bincode(stable))
+        {
+            return None;
+        }
+        let doubt = "raftlog cannot determine whether the numbers are `varint` or `bincode`: if the \
+             application uses bincode 2, replace each `varint`";
+        Some(doubt.to_owned())
     }
 
-    /// The layout with what a file shows by its format, its `last` index and the records of its `groups`.
+    /// The layout with the section `[file]`, for a file with this `format`, this `last` index and these
+    /// records in its `groups`.
     pub(super) fn with_file_section<'g>(
         &self,
-        (format, last): (RedbFormat, Option<u64>),
+        format: RedbFormat,
+        last: Option<u64>,
         groups: impl IntoIterator<Item = &'g StableMap>,
     ) -> LogLayout {
-        let records = groups.into_iter().flat_map(|stable| {
-            let all = Records { description: self, stable };
-            self.undescribed(stable).filter(move |(record, parts)| {
-                record.is_of_log() && (!parts.is_empty() || all.is_partial(record))
-            })
-        });
-        let names = records.map(|(record, _)| record.name()).chain(self.incomplete.clone());
+        let mut incomplete = self.incomplete.clone();
+        for stable in groups {
+            for (record, parts) in self.undescribed(stable) {
+                if record.is_of_log()
+                    && (!parts.is_empty() || self.records(stable).is_partial(record))
+                {
+                    incomplete.insert(record.name());
+                }
+            }
+        }
         // A record whose name says nothing may be the commit index.
-        let is_unexplained =
-            |it: &Record| it.fields.values().all(Field::is_unknown) && topic(&it.key).is_none();
-        let is_shown = shows_commit(last) && !self.layout.records.iter().any(is_unexplained);
-        let no_commit = (self.no_commit || is_shown) && !self.layout.has(Role::Commit);
-        let file = Some(FileSection::new(format, &self.types, names.collect(), no_commit));
+        let has_unexplained_record = self.layout.records.iter().any(|record| {
+            record.fields.values().all(Field::is_unknown) && topic(&record.key).is_none()
+        });
+        let shows_no_commit = shows_commit(last) && !has_unexplained_record;
+        let no_commit = (self.no_commit || shows_no_commit) && !self.layout.has(Role::Commit);
+        let file = Some(FileSection::new(format, &self.types, incomplete, no_commit));
         LogLayout { file, ..self.layout.clone() }
     }
 
-    /// Each record in `stable`, with the parts that its fields do not describe.
+    /// Each record in `stable` that no adapter has kept, with the parts that its fields do not describe.
     pub(in crate::formats::redb) fn undescribed<'r>(
         &'r self,
         stable: &'r StableMap,
     ) -> impl Iterator<Item = (&'r Record, Vec<Part<'r>>)> {
         self.layout.records.iter().filter_map(|record| {
             let key = record.stable_key();
-            let bytes = &stable.get(&key).filter(|_| !self.kept.contains(&key))?.bytes;
-            Some((record, self.parts(record, bytes)))
+            if self.kept.contains(&key) {
+                return None;
+            }
+            Some((record, self.parts(record, &stable.get(&key)?.bytes)))
         })
     }
 
@@ -174,15 +199,13 @@ impl RecordedLayout {
 
     /// Whether the user has given this `layout` at the conversion.
     pub(in crate::formats) fn was_given_as(&self, layout: &LogLayout) -> bool {
-        let has_record = |record| self.layout.records.contains(record);
         let adds_no_commit =
             layout.file.as_ref().is_some_and(|file| file.no_commit) && !self.no_commit;
-        let types = layout.file.as_ref().map(|file| file.types().unwrap_or_default());
-        let adds_table = types.iter().flatten().any(|(table, _)| !self.types.contains_key(table));
+        let adds_table = layout.file_types().keys().any(|table| !self.types.contains_key(table));
         self.is_confirmed
             && !adds_table
             && self.layout.log == layout.log
-            && layout.records.iter().all(has_record)
+            && layout.records.iter().all(|record| self.layout.records.contains(record))
             && !adds_no_commit
     }
 
@@ -194,10 +217,8 @@ impl RecordedLayout {
     /// The layout of a group in a redb file, as the user would give it for another node.
     pub(in crate::formats) fn as_given(state: &LogState) -> Option<LogLayout> {
         let format = RedbNote::read(&state.note).format(schemas::described(true));
-        Some(
-            RecordedLayout::of(state)?
-                .with_file_section((format, state.bounds.map(|it| it.last().0)), [&state.stable]),
-        )
+        let last = state.bounds.map(|bounds| bounds.last().0);
+        Some(RecordedLayout::of(state)?.with_file_section(format, last, [&state.stable]))
     }
 
     pub(in crate::formats) fn log_tables(&self) -> Names {
@@ -216,7 +237,8 @@ impl RecordedLayout {
 
     /// The payload of an entry and the dialect of its memberships, if the layout names a codec.
     pub fn payload_of(&self, entry: &Entry) -> Option<(SharedBytes, Dialect)> {
-        let (codec, row) = (self.layout.codec()?, entry.payload.as_ref()?);
+        let codec = self.layout.codec()?;
+        let row = entry.payload.as_ref()?;
         let payload = codec.decode_in(row, 0..row.len(), entry.index).ok()?.entry.payload?;
         Some((payload, codec.membership_dialect()))
     }
@@ -277,8 +299,8 @@ impl RecordedLayout {
     /// differ there, because rows and records are copied as they are.
     pub(in crate::formats) fn in_release(mut self, for_redb_2: bool) -> Option<RecordedLayout> {
         for TableTypes { key, value } in self.types.values_mut() {
-            let new_value = value.in_release(for_redb_2).filter(|it| it.parsed() == value.parsed());
-            (*key, *value) = (key.in_release(for_redb_2)?, new_value?);
+            *key = key.in_release(for_redb_2)?;
+            *value = value.in_release(for_redb_2).filter(|new| new.parsed() == value.parsed())?;
         }
         Some(self)
     }
@@ -317,11 +339,16 @@ impl RecordedLayout {
             || self.types.get(&record.table).is_some_and(is_unordered)
     }
 
+    /// Whether a split gives `record`, or a copy of it, to the file of the state machine.
+    fn goes_to_state_machine(&self, record: &Record) -> bool {
+        !self.keeps(record) || record.is_shared()
+    }
+
     /// Whether the table of the entries has a record that a split gives to the state machine.
     pub(in crate::formats) fn splits_log_table(&self) -> bool {
         let mut records = self.layout.records.iter();
         records.any(|record| {
-            record.table == self.layout.log.table && (!self.keeps(record) || record.is_shared())
+            record.table == self.layout.log.table && self.goes_to_state_machine(record)
         })
     }
 
@@ -332,8 +359,7 @@ impl RecordedLayout {
 
     /// The description of a `layout` that no conversion has recorded.
     pub(in crate::formats) fn of_layout(layout: &LogLayout) -> RecordedLayout {
-        let types = layout.file.as_ref().map(|file| file.types().unwrap_or_default());
-        RecordedLayout::new(layout.clone(), types.unwrap_or_default())
+        RecordedLayout::new(layout.clone(), layout.file_types())
     }
 
     /// The same tables, in which only the entries count as rows of the log.
@@ -345,14 +371,12 @@ impl RecordedLayout {
 
     /// Whether a record with this stable key has the term or the vote.
     pub(crate) fn has_vote_at(&self, key: &[u8]) -> bool {
-        let record = self.layout.record(key);
-        record.is_some_and(|record| record.fields.keys().any(|role| role.is_term_or_vote()))
+        self.layout.record(key).is_some_and(Record::has_term_or_vote)
     }
 
     /// Whether a stable key belongs to the log, and not to the state machine.
     pub(in crate::formats) fn is_log_key(&self, key: &[u8]) -> bool {
-        let record = self.layout.records.iter().find(|record| record.stable_key() == key);
-        record.is_none_or(|record| self.keeps(record))
+        self.layout.record(key).is_none_or(|record| self.keeps(record))
     }
 
     /// Tells whether a row of `table`, given by its key, is an entry or a record of the layout. With
@@ -362,12 +386,17 @@ impl RecordedLayout {
         table: &Table,
         is_split: bool,
     ) -> impl Fn(&[u8]) -> bool + Send + Sync + use<> {
-        let (log, name) = (&self.layout.log, self.pattern_of(table).unwrap_or_default());
-        let records =
-            self.layout.records.iter().filter(|it| !is_split || self.keeps(it) && !it.is_shared());
-        let places = records.map(|it| (&it.table, &it.key)).chain([(&log.table, &log.key)]);
-        let keys = places.filter(|(table, _)| *table == name);
-        let patterns: Vec<_> = keys.filter_map(|(_, key)| self.key_pattern(name, key)).collect();
+        let name = self.pattern_of(table).unwrap_or_default();
+        let mut patterns = Vec::new();
+        for record in &self.layout.records {
+            if record.table == name && !(is_split && self.goes_to_state_machine(record)) {
+                patterns.extend(self.key_pattern(name, &record.key));
+            }
+        }
+        let log = &self.layout.log;
+        if log.table == name {
+            patterns.extend(self.key_pattern(name, &log.key));
+        }
         move |key| patterns.iter().any(|pattern| pattern.read(key).is_some())
     }
 }

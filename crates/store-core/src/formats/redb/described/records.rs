@@ -1,4 +1,7 @@
-//! Reads term, vote, commit index and purge mark from the records of a group.
+//! Reads term, vote, commit index and purge mark from the records of a group, and encodes new values.
+//!
+//! If several fields have the same role, the highest number counts. Of several votes, the first with the
+//! highest term counts.
 
 use crate::formats::redb::described::field::{Examples, Field, Value};
 use crate::formats::redb::described::layout::{Record, Role};
@@ -18,10 +21,26 @@ pub struct Records<'r> {
 impl<'r> Records<'r> {
     /// `None` if the field cannot be read. A record that does not exist has no value.
     pub fn read(self, record: &Record, field: &Field) -> Option<Value<'r>> {
-        match self.stable.get(&record.stable_key()) {
-            Some(it) => record.read(field, &self.description.value_type(&record.table)?, &it.bytes),
-            None => Some(Value::None),
-        }
+        let Some(bytes) = record.bytes_in(self.stable) else { return Some(Value::None) };
+        record.read(field, &self.description.value_type(&record.table)?, bytes)
+    }
+
+    /// The value of the field with `role` in `record`. `None` if there is no such field, or it cannot be read.
+    pub fn value_in(self, record: &Record, role: Role) -> Option<Value<'r>> {
+        self.read(record, record.fields.get(&role)?)
+    }
+
+    pub fn number_in(self, record: &Record, role: Role) -> Option<u64> {
+        self.value_in(record, role)?.as_u64()
+    }
+
+    /// The values of all fields of `record` that can be read.
+    pub fn values_in(self, record: &Record) -> Vec<(Role, Value<'r>)> {
+        record
+            .fields
+            .keys()
+            .filter_map(|role| Some((*role, self.value_in(record, *role)?)))
+            .collect()
     }
 
     /// The bytes of `record` with the values of `changes`. An absent `Option`, a null object or a
@@ -33,37 +52,53 @@ impl<'r> Records<'r> {
         changes: &[(Role, Value<'_>)],
         row: Option<&[u8]>,
     ) -> Option<Vec<u8>> {
-        let (description, mut examples) = (self.description, Examples::default());
-        let log = &description.layout.log;
-        if let Some((row, of)) = row.zip(description.value_type(&log.table)) {
-            log.term.iter().for_each(|term| examples.add_parents(term, (&of, row), false));
-            log.leader.iter().for_each(|leader| examples.add_node(leader, (&of, row)));
+        let old = record.bytes_in(self.stable).unwrap_or_default();
+        record.write(
+            &self.description.value_type(&record.table)?,
+            old,
+            changes,
+            &self.examples(row),
+        )
+    }
+
+    /// The log ids and node ids that the application has written in the records, and in the entry `row`.
+    fn examples(self, row: Option<&'r [u8]>) -> Examples<'r> {
+        let mut examples = Examples::default();
+        let log = &self.description.layout.log;
+        if let Some(row) = row
+            && let Some(of) = self.description.value_type(&log.table)
+        {
+            if let Some(term) = &log.term {
+                examples.add_parents(term, (&of, row), false);
+            }
+            if let Some(leader) = &log.leader {
+                examples.add_node(leader, (&of, row));
+            }
         }
-        for other in &description.layout.records {
-            let stored = self.stable.get(&other.stable_key());
-            let Some((it, of)) = stored.zip(description.value_type(&other.table)) else { continue };
-            for (role, field) in &other.fields {
+        for record in &self.description.layout.records {
+            let Some(bytes) = record.bytes_in(self.stable) else { continue };
+            let Some(of) = self.description.value_type(&record.table) else { continue };
+            for (role, field) in &record.fields {
                 if role.is_node() {
-                    examples.add_node(field, (&of, &it.bytes));
+                    examples.add_node(field, (&of, bytes));
                 }
                 if role.is_part_of_id() && !role.is_of_state_machine() {
-                    let is_one_id = other.fields.keys().all(|it| it.family() == role.family());
-                    examples.add_parents(field, (&of, &it.bytes), is_one_id);
+                    let is_one_id =
+                        record.fields.keys().all(|other| other.family() == role.family());
+                    examples.add_parents(field, (&of, bytes), is_one_id);
                 }
             }
         }
-        let old = self.stable.get(&record.stable_key()).map(|it| &*it.bytes).unwrap_or_default();
-        record.write(&description.value_type(&record.table)?, old, changes, &examples)
+        examples
     }
 
     /// Whether `record` has members that would be missing if it were written from its fields.
     pub fn is_partial(self, record: &Record) -> bool {
         let mut others = self.stable.clone();
         let Some(stored) = others.remove(&record.stable_key()) else { return false };
-        let value = |(role, field): (&Role, _)| Some((*role, self.read(record, field)?));
-        let values: Vec<_> = record.fields.iter().filter_map(value).collect();
+        let values = self.values_in(record);
         let len = |bytes: &[u8]| bytes.iter().filter(|byte| !byte.is_ascii_whitespace()).count();
-        let written = Records { stable: &others, ..self }.written(record, &values, None);
+        let written = self.description.records(&others).written(record, &values, None);
         // The one field of such a mark stands for two equal numbers.
         let copies = if record.has_unordered_mark() { 2 } else { 1 };
         written.is_some_and(|written| len(&written) * copies < len(&stored.bytes))
@@ -75,22 +110,32 @@ impl<'r> Records<'r> {
         fields.filter_map(move |(record, field)| self.read(record, field))
     }
 
+    /// Whether each field with this role can be read, and has no value.
+    pub fn has_no_value(self, role: Role) -> bool {
+        let mut fields = self.description.layout.fields(role);
+        fields.all(|(record, field)| self.read(record, field) == Some(Value::None))
+    }
+
+    /// The highest number in the fields with this role.
     pub fn number(self, role: Role) -> Option<u64> {
         self.values(role).filter_map(|value| value.as_u64()).max()
     }
 
     pub fn hard_state(self) -> HardState {
         let term = self.number(Role::CurrentTerm).map(Term);
-        // Of several records with a vote, the one with the highest term is the newest.
-        let vote_in = |(record, field): (&Record, &Field)| {
-            let own = |role| self.read(record, record.fields.get(&role)?)?.as_u64();
-            let own =
-                own(Role::VoteTerm).or(self.number(Role::VoteTerm)).or(own(Role::CurrentTerm));
-            let candidate = Some(candidate_of(self.read(record, field)?)?);
-            Some(Vote { term: own.map(Term).or(term), candidate })
-        };
-        let votes = self.description.layout.fields(Role::Vote).filter_map(vote_in);
-        let vote = votes.reduce(|newest, vote| if vote.term > newest.term { vote } else { newest });
+        let mut vote: Option<Vote> = None;
+        for (record, field) in self.description.layout.fields(Role::Vote) {
+            let Some(candidate) = self.read(record, field).and_then(candidate_of) else { continue };
+            let vote_term = self
+                .number_in(record, Role::VoteTerm)
+                .or(self.number(Role::VoteTerm))
+                .or(self.number_in(record, Role::CurrentTerm))
+                .map(Term)
+                .or(term);
+            if vote.as_ref().is_none_or(|newest| vote_term > newest.term) {
+                vote = Some(Vote { term: vote_term, candidate: Some(candidate) });
+            }
+        }
         HardState { term, vote, commit: self.number(Role::Commit).map(LogIndex) }
     }
 
@@ -99,27 +144,37 @@ impl<'r> Records<'r> {
         let id = |index, term| {
             Some(LogId { index: LogIndex(self.number(index)?), term: Term(self.number(term)?) })
         };
+        let first = bounds.map(IndexRange::first);
+        let mark = match id(Role::Purged, Role::PurgedTerm) {
+            Some(mark) => mark,
+            // A snapshot only stands in for the mark if the log begins right after it.
+            None => id(Role::Snapshot, Role::SnapshotTerm)
+                .filter(|snapshot| first.is_none() || snapshot.index.next() == first)?,
+        };
         // Stores write zeros for "nothing yet". And a mark may be saved before its entries are removed.
-        let is_mark = |id: &LogId| id.index.0 > 0 && bounds.is_none_or(|it| id.index < it.first());
-        let ends_at_log = |id: &LogId| bounds.is_none_or(|it| id.index.next() == Some(it.first()));
-        let snapshot = || id(Role::Snapshot, Role::SnapshotTerm).filter(ends_at_log);
-        id(Role::Purged, Role::PurgedTerm).or_else(snapshot).filter(is_mark)
+        let is_in_effect = mark.index.0 > 0 && first.is_none_or(|first| mark.index < first);
+        is_in_effect.then_some(mark)
     }
 }
 
 impl RecordedLayout {
+    /// The records in `stable`, as this layout reads them.
+    pub(super) fn records<'r>(&'r self, stable: &'r StableMap) -> Records<'r> {
+        Records { description: self, stable }
+    }
+
     /// Fills in what the stable keys of `state` say.
     pub(in crate::formats) fn interpret(&self, state: &mut LogState) {
-        let records = Records { description: self, stable: &state.stable };
+        let records = self.records(&state.stable);
         // Beside entries without terms, the term of a mark would seem to fall.
         let has_terms = self.layout.log.term.is_some() || state.bounds.is_none();
-        (state.hard, state.compacted) =
-            (records.hard_state(), records.compacted(state.bounds).filter(|_| has_terms));
+        state.hard = records.hard_state();
+        state.compacted = if has_terms { records.compacted(state.bounds) } else { None };
     }
 
     /// How far the state machine has applied the log, if a record in `stable` says so.
     pub(in crate::formats) fn applied(&self, stable: &StableMap) -> Option<Applied> {
-        let records = Records { description: self, stable };
+        let records = self.records(stable);
         let claim = |(record, field): (&Record, &Field)| {
             let index = records.read(record, field)?.as_u64().filter(|index| *index > 0)?;
             let key = record.stable_key().escape_ascii().to_string();
@@ -129,6 +184,7 @@ impl RecordedLayout {
     }
 }
 
+/// The node in a vote. An id above `u64::MAX` becomes its digits.
 pub fn candidate_of(value: Value<'_>) -> Option<Candidate> {
     match value {
         Value::None => None,
@@ -158,9 +214,10 @@ pub fn value_words(value: &Value<'_>) -> String {
         Value::Bytes(bytes) => {
             let shown = bytes.get(..SHOWN_BYTES).unwrap_or(bytes);
             let more = if shown.len() < bytes.len() { "..." } else { "" };
-            match shown.iter().all(|byte| (b' '..=b'~').contains(byte)) {
-                true => format!("{}{more}", String::from_utf8_lossy(shown)),
-                false => shown.iter().map(|it| format!("{it:02x}")).chain([more.into()]).collect(),
+            if shown.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+                format!("{}{more}", String::from_utf8_lossy(shown))
+            } else {
+                shown.iter().map(|byte| format!("{byte:02x}")).chain([more.into()]).collect()
             }
         }
     }

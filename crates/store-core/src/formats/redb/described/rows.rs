@@ -35,13 +35,18 @@ pub fn visit_rows(
     Ok(faults)
 }
 
+/// The answer of a visitor for [`visit_rows`].
+pub fn stop_if(is_done: bool) -> ControlFlow<()> {
+    if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+}
+
 /// Makes a walk skip the pages before the row `key`. An unknown type is ordered by `pattern`'s index.
 pub fn seek<'p>(walk: Walk<'p>, pattern: &KeyPattern, key: Vec<u8>) -> Walk<'p> {
     let pattern = pattern.clone();
     walk.skipping(move |highest| match pattern.key_type() {
         of if of.has_known_order() => of.compare(highest, &key).is_lt(),
         _ => {
-            let [one, other] = [highest, &key].map(|it| pattern.read(it)?.index);
+            let [one, other] = [highest, &key].map(|key| pattern.read(key)?.index);
             !pattern.has_group() && one.zip(other).is_some_and(|(one, other)| one < other)
         }
     })
@@ -94,11 +99,12 @@ impl LogTable {
     pub fn entry_key<'k>(&self, key: &'k [u8]) -> Option<(Option<KeyGroup<'k>>, LogIndex)> {
         let found = self.key.read(key)?;
         let is_record = self.records.iter().any(|record| record.read(key).is_some());
-        found.index.filter(|_| !is_record).map(|index| (found.group, index))
+        if is_record { None } else { Some((found.group, found.index?)) }
     }
 
-    pub fn row(&self, pages: &Pages, (leaf, row): (&Leaf, usize), index: LogIndex) -> Row {
-        let (stored, range) = (leaf.value(row), leaf.value_range(row).unwrap_or_default());
+    pub fn row(&self, pages: &Pages, leaf: &Leaf, row: usize, index: LogIndex) -> Row {
+        let stored = leaf.value(row);
+        let range = leaf.value_range(row).unwrap_or_default();
         let content = self.value.content(&stored).and_then(|content| stored.slice(content));
         Row { index, value: content.unwrap_or(stored), place: pages.place_in(leaf, &range) }
     }
@@ -120,11 +126,7 @@ impl LogTable {
                 let span = spans.entry(group.map(KeyGroup::id).unwrap_or_default());
                 span.and_modify(|span| *span = span.with(index)).or_insert(first);
             }
-            if spans.len() > GROUPS_MAX {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            }
+            stop_if(spans.len() > GROUPS_MAX)
         })?;
         if spans.len() > GROUPS_MAX {
             return Err(too_many_groups(pages));
@@ -198,13 +200,15 @@ impl<'p> Rows<'p> {
     }
 
     fn walk_from(&self, index: LogIndex) -> Walk<'p> {
-        let (log, walk) = (&self.of.log, self.of.log.walk(self.pages));
+        let log = &self.of.log;
+        let walk = log.walk(self.pages);
         match log.key.write(&self.of.group, Some(index)) {
             Some(key) => seek(walk, &log.key, key),
             None => walk,
         }
     }
 
+    /// Removes the indexes up to `index` from those that are still to come.
     fn pass(&mut self, index: LogIndex) {
         self.left = self.left.and_then(|left| IndexRange::new(index.next()?, left.last()));
     }
@@ -238,8 +242,10 @@ impl<'p> Rows<'p> {
                 let found = rows
                     .find_map(|row| Some((row, self.own_index(leaf.key(row)).filter(is_wanted)?)));
                 if let Some((row, index)) = found {
-                    let found = self.of.log.row(self.pages, (leaf, row), index);
-                    self.leaf.iter_mut().for_each(|(_, next)| *next = row + 1);
+                    let found = self.of.log.row(self.pages, leaf, row, index);
+                    if let Some((_, next)) = &mut self.leaf {
+                        *next = row + 1;
+                    }
                     return Ok((index <= left.last()).then_some(found));
                 }
             }
@@ -256,7 +262,7 @@ impl<'p> Rows<'p> {
             let find = |rows: &Rows<'_>| {
                 let (leaf, _) = rows.leaf.as_ref()?;
                 let row = (0..leaf.row_count()).find(|row| leaf.key(*row) == key)?;
-                rows.own_index(&key).map(|_| rows.of.log.row(rows.pages, (leaf, row), index))
+                rows.own_index(&key).map(|_| rows.of.log.row(rows.pages, leaf, row, index))
             };
             if let Some(row) = find(self) {
                 return Ok(Some(row));
@@ -277,9 +283,10 @@ impl Iterator for Rows<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let left = self.left?;
-        let found = match self.of.log.key.is_ordered() {
-            true => self.next_in_order(left),
-            false => self.next_by_lookup(left),
+        let found = if self.of.log.key.is_ordered() {
+            self.next_in_order(left)
+        } else {
+            self.next_by_lookup(left)
         };
         match &found {
             Ok(Some(row)) => self.pass(row.index),
@@ -303,19 +310,20 @@ pub type Sampled = (LogIndex, SharedBytes);
 
 /// Rows from all over a log, in order, with the first and the last. Damaged pages are left out.
 pub fn sample(pages: &Pages, rows: &GroupRows) -> Result<Vec<Sampled>, StoreError> {
-    let (range, mut found, mut total_bytes) = (rows.span.range, Vec::<Sampled>::new(), 0);
+    let range = rows.span.range;
+    let mut found = Vec::<Sampled>::new();
+    let mut total_bytes = 0;
     let stride = range.count().div_ceil(PIECES).max(PIECE_ROWS);
     let starts =
         (0..PIECES).map_while(|piece| range.first().0.checked_add(piece.checked_mul(stride)?));
     for start in starts {
-        let piece =
-            IndexRange::new(LogIndex(start), LogIndex(start.saturating_add(PIECE_ROWS - 1)));
+        if total_bytes >= SAMPLE_BYTES {
+            break;
+        }
+        let end = start.saturating_add(PIECE_ROWS - 1);
+        let Some(piece) = IndexRange::new(LogIndex(start), LogIndex(end)) else { continue };
         let bytes_max = SAMPLE_BYTES.min(total_bytes + PIECE_BYTES);
-        for row in piece
-            .filter(|_| total_bytes < SAMPLE_BYTES)
-            .into_iter()
-            .flat_map(|it| rows.rows(pages, it))
-        {
+        for row in rows.rows(pages, piece) {
             match row {
                 Ok(row) => {
                     total_bytes += row.value.len();

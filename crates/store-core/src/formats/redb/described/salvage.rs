@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use crate::api::{Entries, Format, RedbFormat, RedbOrigin, StoreError, StoreFile, indexes};
-use crate::formats::redb::described::log::DescribedLog;
+use crate::formats::redb::described::log::{DescribedLog, Group};
 use crate::formats::redb::described::recorded::SCHEMA_NAME;
 use crate::formats::redb::other_tables::IntactTables;
 use crate::formats::redb::page_reader::{Pages, Visit};
@@ -37,43 +37,7 @@ impl DescribedSalvage {
     ) -> Result<DescribedSalvage, StoreError> {
         let mut salvaged = BTreeMap::new();
         for (id, group) in &log.found().groups {
-            let mut found = Salvaged::default();
-            log.found().faults.iter().for_each(|fault| found.add_dropped(fault.clone()));
-            found.state = match (log.found().faults.is_empty(), has_last_commit) {
-                (false, _) => StateOrigin::Lost,
-                (true, false) => StateOrigin::CommitBefore,
-                (true, true) => StateOrigin::Newest,
-            };
-            let mut last: Option<LogIndex> = None;
-            let mut is_after_damage = false;
-            for located in log.entries(&pages, group, IndexRange::ALL) {
-                match located {
-                    Ok(located) => {
-                        let index = located.entry.index;
-                        let hole =
-                            last.and_then(|last| indexes(last.next()?.0, index.previous()?.0));
-                        found.missing.extend(hole.filter(|_| is_after_damage));
-                        (last, is_after_damage) = (Some(index), false);
-                    }
-                    Err(StoreError::Fault(fault)) => {
-                        found.open_begin |= last.is_none() && fault.index.is_some();
-                        found.add_dropped(*fault);
-                        is_after_damage = true;
-                    }
-                    Err(error) => return Err(error),
-                }
-            }
-            let open = open_ends(&pages, &log, id)?;
-            found.open_begin |= open.before.is_some();
-            let lacks_last_row = group.rows.as_ref().map(|rows| rows.span.range.last()) > last;
-            found.open_end =
-                (open.after.is_some() || lacks_last_row || !has_last_commit).then_some(last);
-            for fault in open.before.into_iter().chain(open.after) {
-                if found.dropped.iter().all(|known| known.place != fault.place) {
-                    found.add_dropped(fault);
-                }
-            }
-            salvaged.insert(id.clone(), found);
+            salvaged.insert(id.clone(), salvage_group(&pages, &log, id, group, has_last_commit)?);
         }
         let mut others = IntactTables::beside(&pages, &tables, Some(log.description()))?;
         // A layout cannot name a row on a damaged page, such as a snapshot. Only the row count of its
@@ -99,6 +63,57 @@ impl DescribedSalvage {
     }
 }
 
+/// Reads all entries of a group, and records what the damage has cost.
+fn salvage_group(
+    pages: &Pages,
+    log: &DescribedLog,
+    id: &GroupId,
+    group: &Group,
+    has_last_commit: bool,
+) -> Result<Salvaged, StoreError> {
+    let mut found = Salvaged::default();
+    for fault in &log.found().faults {
+        found.add_dropped(fault.clone());
+    }
+    found.state = match (log.found().faults.is_empty(), has_last_commit) {
+        (false, _) => StateOrigin::Lost,
+        (true, false) => StateOrigin::CommitBefore,
+        (true, true) => StateOrigin::Newest,
+    };
+    let mut last: Option<LogIndex> = None;
+    let mut is_after_damage = false;
+    for located in log.entries(pages, group, IndexRange::ALL) {
+        match located {
+            Ok(located) => {
+                let index = located.entry.index;
+                if is_after_damage {
+                    found
+                        .missing
+                        .extend(last.and_then(|last| indexes(last.next()?.0, index.previous()?.0)));
+                }
+                last = Some(index);
+                is_after_damage = false;
+            }
+            Err(StoreError::Fault(fault)) => {
+                found.open_begin |= last.is_none() && fault.index.is_some();
+                found.add_dropped(*fault);
+                is_after_damage = true;
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    let open = open_ends(pages, log, id)?;
+    found.open_begin |= open.before.is_some();
+    let lacks_last_row = group.rows.as_ref().map(|rows| rows.span.range.last()) > last;
+    found.open_end = (open.after.is_some() || lacks_last_row || !has_last_commit).then_some(last);
+    for fault in open.before.into_iter().chain(open.after) {
+        if found.dropped.iter().all(|known| known.place != fault.place) {
+            found.add_dropped(fault);
+        }
+    }
+    Ok(found)
+}
+
 /// Damaged pages that may have held entries before the first readable one of a group, or after the last.
 #[derive(Default)]
 struct OpenEnds {
@@ -107,12 +122,13 @@ struct OpenEnds {
 }
 
 fn open_ends(pages: &Pages, log: &DescribedLog, id: &GroupId) -> Result<OpenEnds, StoreError> {
-    let (found, mut open) = (log.found(), OpenEnds::default());
-    let mut logs = found.logs.iter();
+    let mut open = OpenEnds::default();
+    let mut logs = log.found().logs.iter();
     let Some((_, table)) = logs.find(|(of, table)| table.key.has_group() || of == id) else {
         return Ok(open);
     };
-    let (mut walk, mut has_begun) = (table.table.walk(pages, LOG_PAGE_NAME), false);
+    let mut walk = table.table.walk(pages, LOG_PAGE_NAME);
+    let mut has_begun = false;
     while let Some(visit) = walk.step() {
         match visit? {
             Visit::Branch(_) => {}
@@ -129,7 +145,9 @@ fn open_ends(pages: &Pages, log: &DescribedLog, id: &GroupId) -> Result<OpenEnds
                     (0..leaf.row_count()).filter_map(|row| table.entry_key(leaf.key(row)));
                 if keys.any(|(group, _)| group.is_none_or(|group| group.id() == *id)) {
                     has_begun = true;
-                    open.after.take_if(|_| table.key.is_ordered());
+                    if table.key.is_ordered() {
+                        open.after = None;
+                    }
                 }
             }
         }

@@ -1,7 +1,6 @@
 //! Turns the entries and records of a described log into the rows of its tables.
 
 use crate::formats::redb::described::key::KeyPattern;
-use crate::formats::redb::described::layout::Record;
 use crate::formats::redb::described::recorded::{RecordedLayout, table_names};
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::write::{TargetTable, Transaction};
@@ -26,58 +25,71 @@ fn table(pattern: &str, types: &TableTypes, group: &GroupId) -> Option<TargetTab
     Some(TargetTable::exact(name, types))
 }
 
+/// Whether rows with this `key` in this `table` can belong to `group`: a named group needs its name in the
+/// table or in the key, and the unnamed group has no name to put there.
+fn suits(table: &str, key: &KeyPattern, group: &GroupId) -> bool {
+    let names_group = key.has_group() || table_names(table).around.is_some();
+    names_group == group.name().is_some()
+}
+
+/// Adds the tables and the records of a group to `transaction`.
+fn add_records(
+    group: &GroupId,
+    state: &LogState,
+    description: &RecordedLayout,
+    transaction: &mut Transaction,
+) -> Result<(), String> {
+    // A removed group has only rows of the state machine. It gets no empty tables of its own, because the
+    // application may find its groups by their tables.
+    let is_removed = group.name().is_some()
+        && state.bounds.is_none()
+        && !state.stable.is_empty()
+        && !state.stable.keys().any(|key| description.is_log_key(key));
+    for (name, types) in &description.types {
+        let records = description.layout.records.iter().filter(|record| record.table == *name);
+        if is_removed
+            && table_names(name).around.is_some()
+            && !records.clone().any(|record| record.is_in(&state.stable))
+        {
+            continue;
+        }
+        let Some(target) = table(name, types, group) else { continue };
+        transaction.begin_table(target);
+        for record in records {
+            let Some(value) = record.bytes_in(&state.stable) else { continue };
+            let key = description
+                .key_pattern(name, &record.key)
+                .filter(|pattern| suits(name, pattern, group))
+                .and_then(|pattern| pattern.write(group, None))
+                .ok_or_else(|| no_place(group))?;
+            let stored = types.value.parsed().stored(value).ok_or_else(|| {
+                format!(
+                    "the {} is not a valid value of the type {}",
+                    record.words(),
+                    types.value.name
+                )
+            })?;
+            transaction.values.extend_from_slice(&stored);
+            transaction.add_key(&key);
+        }
+    }
+    Ok(())
+}
+
 impl Writer {
-    /// Adds the tables and the records of a group to `transaction`.
+    /// Adds the tables and the records of a group to `transaction`, and returns the writer of its entries.
     pub fn begin(
         (group, state): (&GroupId, &LogState),
         description: &RecordedLayout,
         transaction: &mut Transaction,
     ) -> Result<Writer, String> {
+        add_records(group, state, description, transaction)?;
         let layout = &description.layout;
-        let names_group =
-            |table: &str, key: &KeyPattern| key.has_group() || table_names(table).around.is_some();
-        // The application may find its groups by their tables, and this one has only rows of the state machine.
-        let is_removed = group.name().is_some()
-            && state.bounds.is_none()
-            && !state.stable.is_empty()
-            && !state.stable.keys().any(|key| description.is_log_key(key));
-        for (name, types) in &description.types {
-            let has_row = |record: &Record| {
-                record.table == *name && state.stable.contains_key(&record.stable_key())
-            };
-            if is_removed
-                && table_names(name).around.is_some()
-                && !layout.records.iter().any(has_row)
-            {
-                continue;
-            }
-            let Some(target) = table(name, types, group) else { continue };
-            transaction.begin_table(target);
-            for record in layout.records.iter().filter(|record| record.table == *name) {
-                let Some(value) = state.stable.get(&record.stable_key()) else { continue };
-                let pattern = description.key_pattern(name, &record.key);
-                let pattern =
-                    pattern.filter(|key| names_group(name, key) == group.name().is_some());
-                let key = pattern
-                    .and_then(|key| key.write(group, None))
-                    .ok_or_else(|| no_place(group))?;
-                let stored = types.value.parsed().stored(&value.bytes).ok_or_else(|| {
-                    format!(
-                        "the {} is not a valid value of the type {}",
-                        record.words(),
-                        types.value.name
-                    )
-                })?;
-                transaction.values.extend_from_slice(&stored);
-                transaction.add_key(&key);
-            }
-        }
         let log = &layout.log;
         let found =
             description.types.get(&log.table).zip(description.key_pattern(&log.table, &log.key));
         let is_empty = state.bounds.is_none();
-        let found = found
-            .filter(|(_, key)| is_empty || names_group(&log.table, key) == group.name().is_some());
+        let found = found.filter(|(_, key)| is_empty || suits(&log.table, key, group));
         let (types, key) = found.ok_or_else(|| no_place(group))?;
         // A node without groups has no table for entries, and only an entry would create this one.
         let unused = (is_empty && group.name().is_none())
@@ -88,7 +100,8 @@ impl Writer {
         let is_alone = layout.records.iter().all(|record| record.table != log.table);
         table.is_appended = is_alone && !key.has_group() && key.is_ordered();
         if !table.is_appended && !key.key_type().has_known_order() {
-            let (table, name) = (&table.name, &types.key.name);
+            let table = &table.name;
+            let name = &types.key.name;
             return Err(format!(
                 "only the application knows the order of the keys of type {name} in {table:?}"
             ));

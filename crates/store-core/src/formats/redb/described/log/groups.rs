@@ -1,14 +1,13 @@
 //! Sorts the rows of a file by a layout: into the entries and records of each group, and the rest.
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::api::StoreError;
 use crate::formats::redb::described::key::{KeyGroup, KeyPattern};
 use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Role};
 use crate::formats::redb::described::recorded::{RecordedLayout, table_names};
-use crate::formats::redb::described::rows::{GroupRows, LogTable, seek, visit_rows};
+use crate::formats::redb::described::rows::{GroupRows, LogTable, seek, stop_if, visit_rows};
 use crate::formats::redb::described::{VALUE_CHARS_MAX, shortened};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::search::{GROUPS_MAX, too_many_groups};
@@ -24,6 +23,18 @@ pub struct Group {
     pub stable: StableMap,
 }
 
+impl Group {
+    pub fn last_index(&self) -> Option<u64> {
+        Some(self.rows.as_ref()?.span.range.last().0)
+    }
+
+    /// Whether the log is empty or begins after index 1.
+    pub fn may_be_purged(&self) -> bool {
+        self.rows.as_ref().is_none_or(|rows| rows.span.range.first().0 > 1)
+    }
+}
+
+/// The rows of a file, sorted by a layout.
 #[derive(Default)]
 pub struct Found {
     pub groups: BTreeMap<GroupId, Group>,
@@ -43,19 +54,23 @@ fn refused(pages: &Pages, what: String) -> StoreError {
 }
 
 /// The types of the tables that go with the log: those that the layout names, and empty ones that may
-/// get a record later. A table that only says how far the state machine is belongs to that.
+/// get a record later. A record that only has the applied index belongs to the state machine.
 fn own_types(tables: &[Table], layout: &LogLayout) -> BTreeMap<String, TableTypes> {
-    let is_carried = |record: &&Record| !record.fields.keys().eq([&Role::Applied]);
-    let records = layout.records.iter().filter(is_carried).map(|record| &record.table);
-    let plain = || tables.iter().filter(|table| !table.definition.is_multimap);
-    let types_of = |pattern: &String| Some((pattern.clone(), types_in(tables, pattern)?));
-    let mut types: BTreeMap<_, _> =
-        records.chain([&layout.log.table]).filter_map(types_of).collect();
+    let records = layout.records.iter().filter(|record| !record.fields.keys().eq([&Role::Applied]));
+    let mut types = BTreeMap::new();
+    for pattern in records.map(|record| &record.table).chain([&layout.log.table]) {
+        if let Some(found) = types_in(tables, pattern) {
+            types.insert(pattern.clone(), found);
+        }
+    }
     let named: Vec<_> = types.keys().map(|pattern| table_names(pattern)).collect();
-    let is_unnamed = |table: &&Table| named.iter().all(|names| names.group(&table.name).is_none());
-    let empty = plain().filter(|table| table.definition.rows == 0 && is_for_records(&table.name));
-    let empty = empty.filter(is_unnamed).take(RECORDS_MAX);
-    types.extend(empty.map(|table| (table.name.clone(), TableTypes::of(table))));
+    let empty = tables.iter().filter(|table| {
+        !table.definition.is_multimap
+            && table.definition.rows == 0
+            && is_for_records(&table.name)
+            && named.iter().all(|names| names.group(&table.name).is_none())
+    });
+    types.extend(empty.take(RECORDS_MAX).map(|table| (table.name.clone(), TableTypes::of(table))));
     types
 }
 
@@ -75,11 +90,7 @@ fn refuse_other_order(pages: &Pages, table: &Table, keys: &[KeyPattern]) -> Resu
     let mut positions = Vec::new();
     visit_rows(table.walk(pages, CONF_PAGE_NAME), |leaf, row| {
         positions.extend(keys.iter().position(|key| key.read(leaf.key(row)).is_some()));
-        if positions.len() > keys.len() {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        }
+        stop_if(positions.len() > keys.len())
     })?;
     if positions.is_sorted() && !keys.iter().any(KeyPattern::has_group) {
         return Ok(());
@@ -104,12 +115,16 @@ impl Found {
         let mut wider = description.clone();
         let LogLayout { log, records, .. } = &description.layout;
         for table in records.iter().map(|record| &record.table).chain([&log.table]) {
-            wider.types.extend(types_in(tables, table).map(|it| (table.clone(), it)));
+            if let Some(types) = types_in(tables, table) {
+                wider.types.insert(table.clone(), types);
+            }
         }
         let found = Found::by_description(pages, tables, &wider)?;
         Ok((wider, found.groups.into_iter().map(|(id, group)| (id, group.stable)).collect()))
     }
 
+    /// Sorts the rows by `layout`. `recorded` has the tables of a converted log; their types are replaced
+    /// with those in the file. Refuses a file without the table of the log.
     pub fn read(
         pages: &Pages,
         tables: &[Table],
@@ -119,13 +134,16 @@ impl Found {
         let as_in_file = |(pattern, types): (&String, &TableTypes)| {
             (pattern.clone(), types_in(tables, pattern).unwrap_or_else(|| types.clone()))
         };
-        let types = recorded
-            .map_or_else(|| own_types(tables, layout), |it| it.iter().map(as_in_file).collect());
+        let types = match recorded {
+            Some(recorded) => recorded.iter().map(as_in_file).collect(),
+            None => own_types(tables, layout),
+        };
         let description = RecordedLayout::new(layout.clone(), types);
         if !description.types.contains_key(&layout.log.table) {
             let names: Vec<String> =
-                tables.iter().take(8).map(|it| format!("{:?}", it.name)).collect();
-            let (wanted, names) = (shortened(&layout.log.table, VALUE_CHARS_MAX), names.join(", "));
+                tables.iter().take(8).map(|table| format!("{:?}", table.name)).collect();
+            let names = names.join(", ");
+            let wanted = shortened(&layout.log.table, VALUE_CHARS_MAX);
             return Err(refused(
                 pages,
                 format!(
@@ -150,11 +168,9 @@ impl Found {
                 continue;
             };
             let faults_before = found.faults.len();
-            let left = table.definition.rows.saturating_sub(found.add_table(
-                pages,
-                description,
-                (name, table),
-            )?);
+            let count = found.add_table(pages, description, name, table)?;
+            let left = table.definition.rows.saturating_sub(count);
+            // After damage, the rows that are left may be unreadable records of the layout.
             if left > 0 && found.faults.len() == faults_before {
                 found.others.push((table.name.clone(), left));
             }
@@ -171,7 +187,8 @@ impl Found {
         &mut self,
         pages: &Pages,
         description: &RecordedLayout,
-        (name, table): (&str, &Table),
+        name: &str,
+        table: &Table,
     ) -> Result<u64, StoreError> {
         let pattern = |key: &str, is_log: bool| {
             let pattern = KeyPattern::new(key, &TableTypes::of(table).key.parsed());
@@ -182,10 +199,12 @@ impl Found {
             })
         };
         let in_name = table_names(name).group(&table.name).unwrap_or_default();
-        let (layout, mut keys, mut count) = (&description.layout, Vec::new(), 0);
+        let layout = &description.layout;
+        let mut keys = Vec::new();
+        let mut count = 0;
         for record in layout.records.iter().filter(|record| record.table == name) {
             let key = pattern(&record.key, false)?;
-            count += self.add_records(pages, (table, &in_name), (record, &key))?;
+            count += self.add_records(pages, table, &in_name, record, &key)?;
             keys.push(key);
         }
         refuse_other_order(pages, table, &keys)?;
@@ -215,20 +234,29 @@ impl Found {
         Ok(if has_hidden_rows { table.definition.rows } else { count })
     }
 
-    /// Adds the rows of one record: one for each group. Returns their number.
+    /// Adds the rows of one record, of which each group has one. Returns their number. `in_name` is the
+    /// group in the name of the table.
     fn add_records(
         &mut self,
         pages: &Pages,
-        (table, in_name): (&Table, &GroupId),
-        (record, pattern): (&Record, &KeyPattern),
+        table: &Table,
+        in_name: &GroupId,
+        record: &Record,
+        pattern: &KeyPattern,
     ) -> Result<u64, StoreError> {
-        let (of, mut walk) = (pattern.key_type(), table.walk(pages, CONF_PAGE_NAME));
-        let only_key =
-            pattern.write(in_name, None).filter(|_| !pattern.has_group() && of.has_known_order());
-        if let Some(key) = &only_key {
+        let of = pattern.key_type();
+        let mut walk = table.walk(pages, CONF_PAGE_NAME);
+        // If the record has only one key, and the order of the keys is known, the walk can go straight to it.
+        let mut only_key = None;
+        if !pattern.has_group()
+            && of.has_known_order()
+            && let Some(key) = pattern.write(in_name, None)
+        {
             walk = seek(walk, pattern, key.clone());
+            only_key = Some(key);
         }
-        let (value_type, mut count) = (TableTypes::of(table).value.parsed(), 0);
+        let value_type = TableTypes::of(table).value.parsed();
+        let mut count = 0;
         let faults = visit_rows(walk, |leaf, row| {
             if let Some(key) = pattern.read(leaf.key(row)) {
                 let stored = leaf.value(row);
@@ -241,11 +269,9 @@ impl Found {
             }
             let is_past =
                 only_key.as_ref().is_some_and(|key| of.compare(leaf.key(row), key).is_ge());
-            match is_past || self.groups.len() > GROUPS_MAX {
-                true => ControlFlow::Break(()),
-                false => ControlFlow::Continue(()),
-            }
+            stop_if(is_past || self.groups.len() > GROUPS_MAX)
         })?;
+        // Each record of a table walks the same pages, but a damaged page is reported once.
         for fault in faults {
             if self.faults.iter().rev().take(RECORDS_MAX).all(|known| known.place != fault.place) {
                 self.faults.push(fault);

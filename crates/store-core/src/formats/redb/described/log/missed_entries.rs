@@ -1,15 +1,12 @@
 //! Tells a log that has lost its committed entries from one whose entries the layout does not find.
 
-use std::ops::ControlFlow;
-
 use crate::api::StoreError;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::log::Found;
 use crate::formats::redb::described::parts::holds_number;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::recorded::RecordedLayout;
-use crate::formats::redb::described::records::Records;
-use crate::formats::redb::described::rows::visit_rows;
+use crate::formats::redb::described::rows::{stop_if, visit_rows};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::tables::LOG_PAGE_NAME;
 
@@ -26,7 +23,7 @@ pub(super) fn doubt(
     }
     let missing_commit = found.groups.values().find_map(|group| {
         let covered = description.covered(&group.stable)?;
-        let commit = Records { description, stable: &group.stable }.number(Role::Commit)?;
+        let commit = description.records(&group.stable).number(Role::Commit)?;
         (commit > covered.0).then_some(commit)
     });
     let Some(commit) = missing_commit else { return Ok(None) };
@@ -40,7 +37,7 @@ pub(super) fn doubt(
         let mut may_be_entries = are_keys_assumed;
         visit_rows(table.walk(pages, LOG_PAGE_NAME), |leaf, row| {
             may_be_entries |= holds_number(leaf.key(row), commit);
-            if may_be_entries { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            stop_if(may_be_entries)
         })?;
         if may_be_entries {
             let words = format!(

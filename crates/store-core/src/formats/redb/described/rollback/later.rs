@@ -1,9 +1,9 @@
 //! The entry and the vote that an application with this layout could write later, for a forecast.
 
-use crate::formats::redb::described::field::{Examples, Form, Step, Value};
+use super::update::Update;
+use super::{Lookup, Returning};
+use crate::formats::redb::described::field::{Examples, Form, Value};
 use crate::formats::redb::described::layout::{Record, Role};
-use crate::formats::redb::described::rollback::update::Update;
-use crate::formats::redb::described::rollback::{Lookup, Returning};
 use raftlog_model::{Candidate, Entry, LogId};
 
 impl Returning {
@@ -31,25 +31,22 @@ impl Returning {
 
     /// A node that the application may vote for.
     pub fn later_candidate(&self, lookup: Lookup<'_>) -> Candidate {
-        // Its 16 bytes may be a number, for which an application without a library passes the digits.
+        // A vote of 16 bytes may be a number. An application without a library passes its digits.
         if self.description.library().is_none() && Update::new(self, lookup).lacks_byte_order() {
             return Candidate::Bytes(u128::MAX.to_string().into_bytes().into());
         }
-        let stored = self.state.hard.vote.clone().and_then(|vote| vote.candidate);
-        let is_empty = |it: &Candidate| matches!(it, Candidate::Bytes(bytes) if bytes.is_empty());
-        if let Some(candidate) = stored.filter(|it| !is_empty(it)) {
-            return candidate;
+        if let Some(vote) = &self.state.hard.vote
+            && let Some(candidate) = &vote.candidate
+            && !matches!(candidate, Candidate::Bytes(name) if name.is_empty())
+        {
+            return candidate.clone();
         }
-        let is_declared = self.description.is_confirmed || self.description.is_corrected;
         let vote = self.description.layout.fields(Role::Vote).next();
-        match vote.and_then(|(_, field)| field.steps.last()) {
-            Some(Step::Plain(form) | Step::Optional(form)) => match form {
-                Form::Bytes(len) => Candidate::Bytes(vec![b'n'; *len].into()),
-                // An empty row does not show whether it will have a name or a number.
-                Form::Rest if !is_declared => Candidate::Id(1),
-                Form::Text(_) | Form::Rest => Candidate::Bytes(b"node"[..].into()),
-                Form::Number(_) | Form::Unknown => Candidate::Id(1),
-            },
+        match vote.and_then(|(_, field)| field.form()) {
+            Some(Form::Bytes(len)) => Candidate::Bytes(vec![b'n'; len].into()),
+            // An empty row does not show whether it will have a name or a number.
+            Some(Form::Rest) if !self.description.is_declared() => Candidate::Id(1),
+            Some(Form::Text(_) | Form::Rest) => Candidate::Bytes(b"node"[..].into()),
             _ => Candidate::Id(1),
         }
     }
