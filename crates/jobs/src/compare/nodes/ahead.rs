@@ -4,7 +4,7 @@
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{Builder, Scope};
 
-use crate::compare::nodes::ComparedNode;
+use super::ComparedNode;
 use crate::model::{GroupId, IndexRange};
 use crate::store::Batches;
 use crate::store::ahead::Ahead;
@@ -39,7 +39,9 @@ impl<'s> GroupsAhead<'s> {
         groups: &'s [GroupId],
     ) -> GroupsAhead<'s> {
         let shares_files = |node: &ComparedNode<'_>| {
-            node.source.store().is_some_and(|it| it.store.files().len() < node.content.logs.len())
+            node.source
+                .store()
+                .is_some_and(|source| source.store.files().len() < node.content.logs.len())
         };
         // With a file for each group, a batch would keep too many files open.
         let is_useful = groups.len() >= GROUPS_MIN && nodes.iter().all(shares_files);
@@ -65,7 +67,9 @@ impl<'s> GroupsAhead<'s> {
 
     fn request_batch(&mut self) {
         let Some((requests, _)) = &self.reader else { return };
-        let (mut batch, mut entries, mut bytes) = (Request::new(), 0, 0);
+        let mut batch = Request::new();
+        let mut entries = 0;
+        let mut bytes = 0;
         while entries < BATCH_ENTRIES
             && bytes < BATCH_BYTES
             && let Some((group, later)) = self.unrequested.split_first()

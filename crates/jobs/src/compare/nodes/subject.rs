@@ -1,7 +1,6 @@
 //! A node of a comparison is a store or a summary.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
 
 use crate::compare::summary::{Summarized, Summary, Traits};
 use crate::event::Observer;
@@ -56,9 +55,9 @@ pub(crate) struct Entrant<'s> {
     pub opened: Result<Origin<'s>, &'s str>,
     /// The position of an earlier node whose store has the same bytes.
     pub same_as: Option<usize>,
-    /// Whether this node is certainly a copy of that one.
+    /// Whether this node is certainly a copy of that earlier node.
     pub is_clone: bool,
-    /// Whether its server may have gone on after it was read.
+    /// Whether its server may have written more after it was read.
     pub is_live: bool,
     pub is_backup: bool,
     /// See [`Compared::shortened_to`].
@@ -186,15 +185,14 @@ impl<'s> Origin<'s> {
         }
     }
 
-    /// What the paths say for the two being one node.
+    /// The evidence in their paths, if any, that the two are the same node.
     pub fn why_same_node_as(self, other: Origin<'_>) -> Option<&'static str> {
         let either_way =
             |a: &Recognised, b: &Recognised| a.why_same_node_as(b).or(b.why_same_node_as(a));
-        let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| PathBuf::new());
         let (a, b) = match (self, other) {
             (Origin::Store(a), Origin::Store(b)) => {
-                return either_way(a.description, b.description)
-                    .filter(|_| a.description.has_path());
+                let why = either_way(a.description, b.description)?;
+                return a.description.has_path().then_some(why);
             }
             (Origin::Summary(host_a, a), Origin::Summary(host_b, b)) if host_a == host_b => {
                 (a.description.clone(), &b.description)
@@ -203,11 +201,11 @@ impl<'s> Origin<'s> {
             (Origin::Store(here), Origin::Summary(_, read))
             | (Origin::Summary(_, read), Origin::Store(here)) => {
                 let mut here = here.description.clone();
-                here.store = absolute(&here.store);
+                here.store = std::path::absolute(&here.store).unwrap_or_default();
                 (here, &read.description)
             }
         };
         // Machines often have the same paths, and containers even the same name.
-        either_way(&a, b).filter(|_| a.store != b.store)
+        if a.store == b.store { None } else { either_way(&a, b) }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compare::nodes::subject::Origin;
+use super::subject::Origin;
 use crate::compare::summary::Likeness;
 use crate::store::{Format, Recognised, StoreFile, journal};
 use crate::vfs::{FileKind, Fs, OpenMode, have_same_bytes};
@@ -18,12 +18,15 @@ pub(super) struct Twin {
 /// The twin of each node. A node that cannot be read has none.
 pub(super) fn twins(fs: &dyn Fs, nodes: &[Option<Origin<'_>>]) -> Vec<Option<Twin>> {
     let has_summary = nodes.iter().any(|node| matches!(node, Some(Origin::Summary(..))));
-    let bytes: Vec<_> =
-        nodes.iter().map(|node| node.map(|it| Bytes::of(fs, it, has_summary))).collect();
-    let twin = |(at, (node, own)): (usize, (&Option<Origin<'_>>, &Option<Bytes<'_>>))| {
-        let (traits, own) = (node.as_ref()?.traits(), own.as_ref()?);
-        let mut earlier =
-            bytes.iter().take(at).enumerate().filter_map(|(at, it)| Some((at, it.as_ref()?)));
+    let bytes = Vec::from_iter(nodes.iter().map(|node| Some(Bytes::of(fs, (*node)?, has_summary))));
+    let twins = nodes.iter().zip(&bytes).enumerate().map(|(own_position, (node, own))| {
+        let traits = node.as_ref()?.traits();
+        let own = own.as_ref()?;
+        let mut earlier = bytes
+            .iter()
+            .take(own_position)
+            .enumerate()
+            .filter_map(|(position, other)| Some((position, other.as_ref()?)));
         let (position, other) = earlier.find(|(_, other)| own.has_log_of(fs, other))?;
         // raft-wal records when its files were created, so the logs of two real nodes always differ. In
         // other formats raftlog writes the same bytes for equal logs. Those count as copies only if a
@@ -31,8 +34,8 @@ pub(super) fn twins(fs: &dyn Fs, nodes: &[Option<Origin<'_>>]) -> Vec<Option<Twi
         let is_clone =
             traits.format == Format::RaftWal || traits.is_in_use && own.has_directory_of(fs, other);
         Some(Twin { position, is_clone })
-    };
-    nodes.iter().zip(&bytes).enumerate().map(twin).collect()
+    });
+    twins.collect()
 }
 
 /// The bytes of a node. Files are compared directly, which ends at the first difference. A summary has
@@ -72,8 +75,8 @@ impl<'s> Bytes<'s> {
     fn has_directory_of(&self, fs: &dyn Fs, other: &Bytes<'_>) -> bool {
         match (self, other) {
             (Bytes::Files(a), Bytes::Files(b)) => {
-                let (dirs, depth) = (a.data_dir.as_ref().zip(b.data_dir.as_ref()), 0);
-                dirs.is_some_and(|(a, b)| have_same_files(fs, a, b, depth))
+                let dirs = a.data_dir.as_ref().zip(b.data_dir.as_ref());
+                dirs.is_some_and(|(a, b)| have_same_files(fs, a, b, 0))
             }
             (Bytes::Digests(a), Bytes::Digests(b)) => {
                 a.directory.is_some() && a.directory == b.directory
@@ -96,10 +99,10 @@ fn were_different(fs: &dyn Fs, a: &Recognised, b: &Recognised) -> bool {
 /// directories.
 fn have_same_files(fs: &dyn Fs, a: &Path, b: &Path, depth: usize) -> bool {
     const DEPTH_MAX: usize = 8;
-    let (Ok(in_a), Ok(in_b)) = (fs.list(a), fs.list(b)) else { return false };
+    let [Ok(in_a), Ok(in_b)] = [a, b].map(|dir| fs.list(dir)) else { return false };
     let is_same = |(a, b): (&PathBuf, &PathBuf)| {
-        let found = (fs.symlink_metadata(a), fs.symlink_metadata(b));
-        let (Ok(found_a), Ok(found_b)) = found else { return false };
+        let found = [a, b].map(|path| fs.symlink_metadata(path));
+        let [Ok(found_a), Ok(found_b)] = found else { return false };
         a.file_name() == b.file_name()
             && (found_a.kind, found_a.size_bytes) == (found_b.kind, found_b.size_bytes)
             && match found_a.kind {

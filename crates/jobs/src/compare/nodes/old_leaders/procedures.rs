@@ -32,8 +32,8 @@ pub(super) fn start_order(nodes: &[ComparedNode<'_>], groups: &[Group<'_>]) -> O
     }
     let started =
         bare_majority(started, |chosen| chosen.first() == safe.first() && is_majority(chosen));
-    let (first, second) =
-        started.split_at(started.iter().filter(|node| safe.contains(node)).count());
+    let safe_count = started.iter().filter(|node| safe.contains(node)).count();
+    let (first, second) = started.split_at(safe_count);
     let names = |chosen: &[usize]| paths(nodes, chosen.iter().copied()).join(" and ");
     if first.is_empty() || !groups.iter().all(|group| group.keeps_commits(nodes, first)) {
         return is_at_risk.then(|| without_order(nodes, groups, &waiting));

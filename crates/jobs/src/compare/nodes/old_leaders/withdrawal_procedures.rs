@@ -31,7 +31,6 @@ pub(in crate::compare::nodes) fn offer_withdrawal(
             continue;
         }
         let new = if old.name == START_IN_ORDER { beside(old) } else { withdrawal(&nodes) };
-        finding.advice = None;
         *finding = finding.clone().with_remedy(Remedy::from(new));
     }
 }

@@ -1,11 +1,11 @@
-//! Reads a group as if the ids of its nodes were unknown.
+//! Describes a group as if the ids of its nodes were unknown.
 //!
 //! Ids that count within each group are the same small numbers as those of the nodes, so a few logs can fit the
 //! names of their directories by chance. If they are in doubt, a start order must also be safe without them.
 
 use super::{Replica, Role, Shard, Shards};
 
-/// Which readings of the groups a decision takes into account.
+/// Whether a decision relies on the ids of the nodes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ids {
     /// A replica has the id of its node.

@@ -130,8 +130,9 @@ impl<'s> Election<'s> {
         Election { shard, voters, replicas, up_to_date, outdated, resuming, missing, bystanders }
     }
 
+    /// If the voters are unknown, `self.voters` has made-up ids, so no real id counts.
     fn id_of<'r>(&self, replica: &'r Replica) -> Option<&'r String> {
-        replica.id.as_ref().filter(|_| !self.shard.voters.is_empty())
+        if self.shard.voters.is_empty() { None } else { replica.id.as_ref() }
     }
 
     /// Whether the voters that `is_counted` selects are certainly a majority, together with `others`.
