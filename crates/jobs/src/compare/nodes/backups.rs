@@ -1,26 +1,20 @@
-//! Finds the backups that add nothing to a comparison, because their nodes were given too, and are as new.
+//! Finds the *superseded* backups: those that add nothing to a comparison, because their nodes were given
+//! too, and are at least as recent. If it is unknown from which node a backup was made, every node that
+//! could be its origin must supersede it.
 
 use std::ffi::OsString;
 
-use crate::compare::nodes::left_out::{are_in_different_clusters, member_id};
-use crate::compare::nodes::subject::{Entrant, Origin};
+use super::left_out::{are_in_different_clusters, member_id};
+use super::roster::Readable;
+use super::subject::Origin;
 use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::node::tail::LONG_APPENDS;
 use crate::node::{Log, Membership, NodeState};
 
-#[derive(Clone, Copy)]
-struct Readable<'n> {
-    given: &'n Entrant<'n>,
-    source: Origin<'n>,
-    content: &'n NodeState,
-}
-
-/// The paths of these backups.
-pub(super) fn superseded(given: &[Entrant<'_>], contents: &[Option<NodeState>]) -> Vec<String> {
-    let readable = given.iter().zip(contents).filter_map(|(given, content)| {
-        Some(Readable { given, source: given.opened.ok()?, content: content.as_ref()? })
-    });
-    let (mut backups, nodes): (Vec<_>, Vec<_>) = readable.partition(|node| node.given.is_backup);
+/// The paths of the superseded backups.
+pub(super) fn superseded(all: &[Readable<'_>]) -> Vec<String> {
+    let (mut backups, nodes): (Vec<Readable<'_>>, _) =
+        all.iter().partition(|node| node.given.is_backup);
     backups.retain(|backup| {
         let origins = backup.possible_origins(&nodes);
         !origins.is_empty() && origins.iter().all(|node| node.supersedes(backup))
@@ -28,12 +22,9 @@ pub(super) fn superseded(given: &[Entrant<'_>], contents: &[Option<NodeState>]) 
     backups.iter().map(|backup| backup.given.path.to_owned()).collect()
 }
 
-/// Whether the first of the pair is a backup with committed entries that the second has replaced.
-pub(super) fn is_contradicted(pair: [(&NodeState, &Entrant<'_>); 2]) -> bool {
-    let readable =
-        pair.map(|(content, given)| Some(Readable { given, source: given.opened.ok()?, content }));
-    let [Some(backup), Some(node)] = readable else { return false };
-    backup.given.is_backup && backup.content.logs.iter().any(|old| node.contradicts(&backup, old))
+/// Whether `backup` is a backup with committed entries that `node` has replaced.
+pub(super) fn is_contradicted(backup: &Readable<'_>, node: &Readable<'_>) -> bool {
+    backup.given.is_backup && backup.content.logs.iter().any(|old| node.contradicts(backup, old))
 }
 
 /// The last entry of `log` that no later leader is expected to replace.

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::empty_voters::ApplicationCluster;
+use super::given_members::Template;
+use super::shards::Shards;
+use super::subject::{Compared, Entrant};
+use super::twins::twins;
+use super::{
+    Conflict, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome, Untold, WhyNotKind,
+    compare_nodes,
+};
 use crate::compare::Error;
 use crate::compare::members_file::MembersFile;
-use crate::compare::nodes::empty_voters::ApplicationCluster;
-use crate::compare::nodes::given_members::Template;
-use crate::compare::nodes::shards::Shards;
-use crate::compare::nodes::subject::{Compared, Entrant};
-use crate::compare::nodes::twins::twins;
-use crate::compare::nodes::{
-    Conflict, ConflictKind, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome, Untold,
-    WhyNotKind, compare_nodes,
-};
 use crate::compare::recover::{self, Refusal};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
@@ -81,7 +81,7 @@ pub struct Comparison {
     /// For each node that would crash on a `peers.json`: its path, why, and the ways around that.
     #[doc(hidden)]
     pub chunks: Vec<(String, Refusal, Vec<crate::model::remedy::ProcedureStep>)>,
-    /// Its own way as a remedy, with what it loses on the node with the newest log.
+    /// The server's own recovery as a remedy, with what it loses on the node with the newest log.
     #[doc(hidden)]
     pub own_way: Option<crate::model::remedy::Advice>,
 }
@@ -159,6 +159,7 @@ impl Comparison {
         let inputs = Vec::from_iter(inputs);
         let mut comparison = compare_nodes(&inputs, group, members, wording, observer)?;
         comparison.is_running = nodes.iter().all(|(_, node)| matches!(node, Ok(Compared::Live(_))));
+        // Within each group, restore the order in which the nodes were given.
         comparison.outcome.cluster.nodes.sort_by_cached_key(|row| {
             let is_left_out = row.left_out.is_some();
             (is_left_out, (!is_left_out).then(|| row.group.clone()), position(&row.path))
@@ -178,9 +179,9 @@ impl Comparison {
     }
 
     /// The conflict that the operator must resolve. Uncommitted entries from an old leader are
-    /// none, because the next leader removes them.
+    /// no such conflict, because the next leader removes them.
     pub fn serious_conflict(&self) -> Option<&Conflict> {
-        self.outcome.cluster.conflict.as_ref().filter(|one| one.kind != ConflictKind::Diverged)
+        self.outcome.cluster.conflict.as_ref().filter(|conflict| conflict.is_serious())
     }
 
     /// Whether, in any group, the voters among the nodes may be too few to elect a leader.
@@ -200,18 +201,19 @@ impl Comparison {
     pub fn node_to_keep(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
         self.refuse_different_states()?;
         self.refuse_separate_quorums()?;
-        let verdict = self.outcome.cluster.groups.first();
-        // Its members may be encrypted, and then raftlog can only say which log is the newest.
-        let newest =
-            verdict.filter(|it| it.voters.is_none()).and_then(|it| it.most_complete.first());
-        if let Some((path, way)) = newest.zip(self.own_recovery) {
+        let cluster = &self.outcome.cluster;
+        // The members of such a server may be encrypted, and then raftlog can only say which log is the newest.
+        if let Some(way) = self.own_recovery
+            && let Some(verdict) = cluster.groups.first()
+            && verdict.voters.is_none()
+            && let Some(path) = verdict.most_complete.first()
+        {
             let why = format!(
                 "its log is the newest. A recovery is needed only if the quorum is permanently \
                  lost. {way}"
             );
             return Err(Refusal::Doubtful { path: path.clone(), why });
         }
-        let cluster = &self.outcome.cluster;
         match (recover::choose_survivor(cluster, &self.joint_groups), &self.without_voter) {
             (Err(Refusal::CanLead(paths)), _) if self.has_outdated_voters => {
                 let why = "its log contains a membership change that raftlog cannot interpret, so \
@@ -245,41 +247,57 @@ impl Comparison {
         node.left_out.is_some() && !self.superseded_backups.contains(&node.path)
     }
 
-    /// The verdict.
+    /// The rows of the nodes that are left out for a reason that needs attention.
+    pub(super) fn missed(&self) -> impl Iterator<Item = &NodeView> {
+        self.outcome.cluster.nodes.iter().filter(|node| self.is_missed(node))
+    }
+
+    /// The worst [`Standing`] that applies.
     pub fn standing(&self) -> Standing {
         use WhyNotKind::{Fault, LostVote, OtherMembers, UnknownMember};
         let Outcome { cluster, findings, unreadable } = &self.outcome;
         if *unreadable || self.serious_conflict().is_some() || findings.errors() > 0 {
             return Standing::Damaged;
         }
-        let missed = cluster.nodes.iter().filter(|node| self.is_missed(node));
-        let left_out = missed.filter_map(|node| node.left_out.as_ref());
-        let left_out = left_out.map(|left_out| match left_out.kind {
-            LeftOutKind::Unreadable | LeftOutKind::OtherCluster => Standing::Partial,
-            LeftOutKind::Copy => Standing::Doubtful,
-        });
+        let mut has_copy = false;
+        for left_out in self.missed().flat_map(|node| &node.left_out) {
+            match left_out.kind {
+                LeftOutKind::Unreadable | LeftOutKind::OtherCluster => return Standing::Partial,
+                LeftOutKind::Copy => has_copy = true,
+            }
+        }
         // In a sharded cluster, replicas move all the time.
         let has_nonmember =
             !self.is_sharded() && cluster.nodes.iter().any(|node| node.no_member_since.is_some());
-        let mut obstacles = cluster.nodes.iter().filter_map(|node| node.why_not.as_ref());
+        let mut obstacles = cluster.nodes.iter().flat_map(|node| &node.why_not);
         let has_obstacle = obstacles
             .any(|why| matches!(why.kind, Fault | OtherMembers | LostVote | UnknownMember));
-        // An empty `may_lead` is normal in two cases: the logs record no terms, so eligibility is
-        // unknown, or all logs are empty, so any node can lead.
         // For a sharded cluster, `lacks_majority` covers this.
-        let has_no_leader = !self.is_sharded()
-            && cluster.groups.iter().any(|group| {
-                let nodes = || cluster.compared_in(&group.group).iter();
-                // Without a voter list, an empty node may be no member yet.
-                let is_known = group.voters.is_some() || self.application.is_none();
-                is_known
-                    && group.may_lead.is_empty()
-                    && nodes().any(|node| node.last_index.is_some())
-                    && nodes().all(|node| node.may_lead.is_some())
-            });
+        let has_no_leader =
+            !self.is_sharded() && cluster.groups.iter().any(|group| self.lacks_leader(group));
         let has_warning = findings.worst() == Some(Severity::Warning);
-        let is_doubtful =
-            has_warning || self.lacks_majority() || has_nonmember || has_obstacle || has_no_leader;
-        left_out.chain(is_doubtful.then_some(Standing::Doubtful)).max().unwrap_or(Standing::Sound)
+        if has_copy
+            || has_warning
+            || self.lacks_majority()
+            || has_nonmember
+            || has_obstacle
+            || has_no_leader
+        {
+            return Standing::Doubtful;
+        }
+        Standing::Sound
+    }
+
+    /// An empty `may_lead` is normal in two cases: the logs record no terms, so eligibility is unknown,
+    /// or all logs are empty, so any node can lead.
+    fn lacks_leader(&self, group: &GroupVerdict) -> bool {
+        // Without a voter list, an empty node of an application may be no member yet.
+        let are_voters_unknown = group.voters.is_none() && self.application.is_some();
+        if are_voters_unknown || !group.may_lead.is_empty() {
+            return false;
+        }
+        let nodes = self.outcome.cluster.compared_in(&group.group);
+        nodes.iter().any(|node| node.last_index.is_some())
+            && nodes.iter().all(|node| node.may_lead.is_some())
     }
 }

@@ -5,7 +5,7 @@
 
 use std::cmp::Reverse;
 
-use crate::compare::nodes::{ComparedNode, Comparison};
+use super::{ComparedNode, Comparison};
 use crate::model::{LogIndex, Term};
 use crate::node::{Cluster, Membership};
 
@@ -91,6 +91,11 @@ pub(crate) struct Restart {
     pub assumption: Option<String>,
 }
 
+/// Whether the nodes with entries may be no majority, because it is unknown which of them vote.
+pub(super) fn may_be_too_few(group: &Cluster) -> bool {
+    group.needs_ids() && !group.is_majority(|node| group.recency(node).is_some())
+}
+
 impl ApplicationCluster {
     pub(super) fn of(
         nodes: &[ComparedNode<'_>],
@@ -166,8 +171,11 @@ impl ApplicationCluster {
 
     /// The number of voters. `stated` comes from the operator, and `blank` counts the given empty directories.
     fn voter_count(&self, stated: Option<usize>, blank: usize) -> Result<usize, NoRestart> {
-        let known = self.used_groups().filter_map(Cluster::voter_count).max();
-        match (known.filter(|_| self.has_known_members()), stated) {
+        let mut known = None;
+        if self.has_known_members() {
+            known = self.used_groups().filter_map(Cluster::voter_count).max();
+        }
+        match (known, stated) {
             (Some(known), Some(stated)) if known != stated => Err(NoRestart::OtherVoters(known)),
             (None, Some(count)) if count < self.paths.len() => Err(NoRestart::TooManyNodes),
             (Some(count), _) | (None, Some(count)) => Ok(count),
@@ -207,14 +215,10 @@ impl ApplicationCluster {
             if is_count_assumed {
                 return Err(NoRestart::UnknownVoters);
             }
-            let is_certain = |group: &Cluster| {
-                !group.needs_ids() || group.is_majority(|node| group.recency(node).is_some())
-            };
-            return Err(if self.used_groups().all(is_certain) {
-                NoRestart::CanElect
-            } else {
-                NoRestart::UnknownIds
-            });
+            if self.used_groups().any(may_be_too_few) {
+                return Err(NoRestart::UnknownIds);
+            }
+            return Err(NoRestart::CanElect);
         }
         if self.has_other_groups {
             return Err(NoRestart::OtherGroups);
@@ -281,7 +285,7 @@ impl Comparison {
         if self.is_sharded() || !self.obstacles.is_empty() || self.serious_conflict().is_some() {
             return None;
         }
-        let unread = self.outcome.cluster.nodes.iter().filter(|node| self.is_missed(node)).count();
+        let unread = self.missed().count();
         self.application.as_ref()?.restart(voters, unread, &self.old_leaders).err()
     }
 }

@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::{ComparedNode, Comparison};
 use crate::compare::Error;
 use crate::compare::members_file::{GivenGroup, MembersFile, Question, section_of, template};
-use crate::compare::nodes::{ComparedNode, Comparison};
 use crate::model::{Code, Finding, GroupId, LogId, Server, Severity, Suffrage};
 use crate::node::application::start_of_last_membership;
 use crate::node::{Cluster, Evidence, Identity, Membership, NodeState, describe_groups};
@@ -178,7 +178,7 @@ impl Template {
         let mut replicas = Vec::new();
         let mut ends = BTreeSet::new();
         for node in nodes {
-            if let Some((term, last)) = node.content.log(group).and_then(|log| log.recency()) {
+            if let Some((term, last)) = node.recency(group) {
                 replicas.push((node.path.to_owned(), last.0));
                 ends.insert((term, last));
             }

@@ -3,13 +3,21 @@
 //! A restored cluster may keep its ids, but counts its terms anew, and etcd its entries too. The oldest entries
 //! of etcd's log show how its cluster began. Its revisions go on, and the rows of two stores show where their
 //! histories part.
+//!
+//! 1. A backup that is separated from every given node, and is the earlier history, is set aside.
+//! 2. Any other two nodes that are separated ([`Witness::why_apart_from`]) are a [`Fork`]. So is a longer log
+//!    beside a restored majority of its voters, if nothing shows that it follows their restore.
+//! 3. Without a fork, a restored node beside such a longer log only raises a doubt.
+//!
+//! Only the unnamed group is examined.
 
 use std::collections::BTreeSet;
 
-use crate::compare::nodes::left_out::{are_in_different_clusters, member_id};
-use crate::compare::nodes::procedures::choose_side;
-use crate::compare::nodes::subject::{Entrant, Origin};
-use crate::compare::nodes::{Conflict, ConflictKind, ConflictSide};
+use super::left_out::{are_in_different_clusters, member_id};
+use super::procedures::choose_side;
+use super::roster::Readable;
+use super::subject::{Entrant, Origin};
+use super::{Conflict, ConflictKind, ConflictSide, backups};
 use crate::model::{Code, Finding, GroupId, LogIndex, Term};
 use crate::node::{Log, NodeState, StateEnd};
 use crate::store::etcd_wal::SavedStore;
@@ -37,8 +45,9 @@ pub(super) struct Fork {
 }
 
 /// Which of the given nodes belong together.
-#[derive(Default)]
 pub(super) struct Histories {
+    /// The backups that add nothing to the comparison, including the `earlier_backups`.
+    pub superseded_backups: Vec<String>,
     /// The backups from before a restore that every given node has had.
     pub earlier_backups: Vec<String>,
     pub fork: Option<Fork>,
@@ -47,10 +56,10 @@ pub(super) struct Histories {
 }
 
 impl<'n> Witness<'n> {
-    fn of(given: &'n Entrant<'n>, node: Option<&'n NodeState>) -> Option<Witness<'n>> {
-        let node = node?;
+    fn of(readable: &Readable<'n>) -> Option<Witness<'n>> {
+        let Readable { given, source, content: node, .. } = *readable;
         let log = node.log(&GroupId::Unnamed).filter(|log| log.recency().is_some())?;
-        Some(Witness { given, source: given.opened.ok()?, node, log })
+        Some(Witness { given, source, node, log })
     }
 
     fn is_damaged(&self) -> bool {
@@ -227,7 +236,7 @@ impl<'n> Witness<'n> {
         (votes(self.log) && knows_longer).then_some(id)
     }
 
-    /// Which of two histories is the earlier one, if `node` has the other.
+    /// Whether this node has the earlier of two histories, given that `node` has the other history.
     fn is_from_before(&self, node: &Witness<'_>) -> bool {
         if self.is_restored() != node.is_restored() {
             return node.is_restored();
@@ -239,15 +248,9 @@ impl<'n> Witness<'n> {
 }
 
 impl Histories {
-    /// `superseded` are backups that add nothing.
-    pub fn of(
-        given: &[Entrant<'_>],
-        contents: &[Option<NodeState>],
-        superseded: &[String],
-    ) -> Result<Histories, StoreError> {
-        let readable = given.iter().zip(contents);
-        let mut witnesses =
-            Vec::from_iter(readable.filter_map(|(given, node)| Witness::of(given, node.as_ref())));
+    pub fn of(given: &[Readable<'_>]) -> Result<Histories, StoreError> {
+        let mut superseded = backups::superseded(given);
+        let mut witnesses = Vec::from_iter(given.iter().filter_map(Witness::of));
         // The backup of a restored node may only seem older than its node.
         witnesses.retain(|witness| {
             witness.is_restored() || superseded.iter().all(|path| path != witness.given.path)
@@ -261,14 +264,22 @@ impl Histories {
                 is_earlier =
                     is_earlier && backup.is_from_before(node) && backup.is_apart_from(node)?;
             }
-            earlier_backups.extend(is_earlier.then(|| backup.given.path.to_owned()));
+            if is_earlier {
+                earlier_backups.push(backup.given.path.to_owned());
+            }
         }
         witnesses.retain(|witness| earlier_backups.iter().all(|path| path != witness.given.path));
         let fork = Fork::among(&witnesses)?;
         // In a healthy cluster that was once restored, every old backup would raise the doubt.
         witnesses.retain(|witness| superseded.iter().all(|path| path != witness.given.path));
-        let doubt = doubt_about_restore(&witnesses).filter(|_| fork.is_none());
-        Ok(Histories { earlier_backups, fork, doubt })
+        let mut doubt = doubt_about_restore(&witnesses);
+        if let Some(Fork { conflict, .. }) = &fork {
+            doubt = None;
+            // A backup that shows the fork stays in the comparison.
+            superseded.retain(|path| *path != conflict.a.path && *path != conflict.b.path);
+        }
+        superseded.extend_from_slice(&earlier_backups);
+        Ok(Histories { superseded_backups: superseded, earlier_backups, fork, doubt })
     }
 }
 

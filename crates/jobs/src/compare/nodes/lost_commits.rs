@@ -3,15 +3,22 @@
 //! Raft never leaves such files, also not while the members change: every majority that can elect a
 //! leader overlaps the one that has committed an entry.
 //!
+//! 1. *Proven loss*: a node records entries as committed, and the logs of a majority end before them. That
+//!    is an error only if the members are known, and that majority has neither live copies nor logs that
+//!    damage may have truncated.
+//! 2. *Possible loss*: a majority lacks entries of which no file says whether they were committed. That is
+//!    at most a warning.
+//! 3. The *keeper* is the node that has these entries. The remedy is a start order in which no node can be
+//!    elected without the keeper's vote. If there is none, and the loss is an error or an old copy is proven,
+//!    the remedy is a recovery from the keeper. A keeper that cannot start must be repaired first.
+//!
 //! The `.snap` files of an etcd member without a log and a store are no evidence of a loss, because
 //! they contain no keys.
 
 use std::cmp::Reverse;
 
-use crate::compare::nodes::procedures::{
-    mend_first, recover_from, recover_with_all, start_in_order,
-};
-use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
+use super::procedures::{mend_first, recover_from, recover_with_all, start_in_order};
+use super::{ComparedNode, GroupVerdict, NodeView, WhyNotKind};
 use crate::model::remedy::Remedy;
 use crate::model::{Code, Finding, IndexRange, LogIndex, Severity, Term};
 use crate::node::{Cluster, Log, tail};
@@ -61,7 +68,8 @@ impl<'n> Holding<'n> {
         // hashicorp/raft leaves no trace in the log when it installs a snapshot.
         let needs_snapshots = is_hashicorp_format(node.traits.format);
         let shows_end = log.is_some_and(|log| log.snapshots_in_view || !needs_snapshots);
-        let codes: Vec<Code> = node.content.obstacles(&view.group).map(|it| it.code).collect();
+        let codes: Vec<Code> =
+            node.content.obstacles(&view.group).map(|finding| finding.code).collect();
         let needs_mending = !codes.is_empty()
             && codes.iter().all(|code| BESIDE_LOG.contains(code))
             && log.is_some_and(|log| !log.is_damaged);
@@ -75,18 +83,19 @@ impl<'n> Holding<'n> {
         let is_witness = (codes.is_empty() || needs_mending)
             && (has_voters_elsewhere || log.is_some_and(|log| log.membership.is_some()));
         // A state machine that does not fit the log may be that of another node, and proves nothing.
-        let witnessed = match codes.contains(&Code::STATE_MISMATCH) {
-            true => log.and_then(|log| log.state.hard.commit),
-            false => proven,
+        let witnessed = if codes.contains(&Code::STATE_MISMATCH) {
+            log.and_then(|log| log.state.hard.commit)
+        } else {
+            proven
         };
         Holding {
             node,
             view,
-            end: end.max(proven).filter(|_| shows_end),
-            // A hole shows that the reading went on behind the damage.
+            end: if shows_end { end.max(proven) } else { None },
+            // A hole shows that the entries after the damage were read.
             may_be_cut: log.is_some_and(|log| log.is_damaged && log.holes_total == 0),
             needs_mending,
-            committed: witnessed.min(end).filter(|_| is_witness),
+            committed: if is_witness { witnessed.min(end) } else { None },
             recency,
             is_live: node.is_live,
             records_commits: log.is_some_and(|log| log.state.hard.commit.or(log.applied).is_some()),
@@ -95,13 +104,11 @@ impl<'n> Holding<'n> {
 
     /// Whether it can start and vote. To lack entries is no obstacle to that.
     fn can_vote(&self) -> bool {
-        use WhyNotKind::{Empty, Incomplete, Outdated};
         self.view.votes
-            && self.view.why_not.as_ref().is_none_or(|why| {
-                matches!(why.kind, Incomplete | Outdated)
-                    || why.kind == Empty
-                        && self.end.is_some()
-                        && self.node.content.application.is_some()
+            && self.view.why_not.as_ref().is_none_or(|why| match why.kind {
+                WhyNotKind::Incomplete | WhyNotKind::Outdated => true,
+                WhyNotKind::Empty => self.end.is_some() && self.node.content.application.is_some(),
+                _ => false,
             })
     }
 
@@ -109,7 +116,7 @@ impl<'n> Holding<'n> {
         self.view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Outdated)
     }
 
-    /// Whether it can lead, now or once it is mended.
+    /// Whether it can lead, now or once its other files are repaired.
     fn can_keep(&self) -> bool {
         self.view.why_not.is_none() || self.needs_mending
     }
@@ -126,17 +133,12 @@ pub(super) fn check(
     views: &[NodeView],
     verdict: &mut GroupVerdict,
 ) -> Option<Finding> {
-    let has_two_histories =
-        verdict.conflict.as_ref().is_some_and(|it| it.kind != ConflictKind::Diverged);
-    // The members in a `peers.json` have not committed anything.
-    if has_two_histories || cluster.is_replaced {
-        return None;
-    }
     let all: Vec<_> = nodes.iter().zip(views).map(|(node, view)| Holding::of(node, view)).collect();
     let proven = proven_loss(&all, cluster, verdict);
     if proven.is_some() && cluster.membership.is_some() {
         return proven;
     }
+    // The more severe finding wins. On a tie, `max_by_key` returns the last, which is the proven loss.
     let possible = possible_loss(&all, cluster, verdict);
     possible.into_iter().chain(proven).max_by_key(|finding| finding.severity)
 }
@@ -148,22 +150,25 @@ fn possible_loss(
     cluster: &Cluster,
     verdict: &GroupVerdict,
 ) -> Option<Finding> {
-    let sound = all.iter().filter(|it| it.can_keep() && it.view.differs_from.is_none());
-    let keeper = sound.min_by_key(|it| (Reverse(it.recency), it.needs_mending))?;
+    let sound = all.iter().filter(|node| node.can_keep() && node.view.differs_from.is_none());
+    let keeper = sound.min_by_key(|node| (Reverse(node.recency), node.needs_mending))?;
     let last = keeper.end?;
     let end = end_of_majority(all, cluster, |_| true)?;
-    let (entries, before) = (IndexRange::new(end.next()?, last)?, last.previous()?);
-    let behind: Vec<_> = all.iter().filter(|it| it.view.votes && it.ends_by(before)).collect();
-    let (path, names) = (&keeper.view.path, paths(&behind));
-    let outdated: Vec<_> =
-        behind.iter().copied().filter(|it| it.is_outdated() && !it.is_live).collect();
+    let entries = IndexRange::new(end.next()?, last)?;
+    let behind = voters_without(all, last);
+    let path = &keeper.view.path;
+    let names = paths(&behind);
+    let outdated = Vec::from_iter(behind.iter().filter(|node| node.is_outdated() && !node.is_live));
     let has_old_copy = proves_old_copy(keeper, all, cluster, !outdated.is_empty());
+    // If the keeper records its commits, only an outdated node that is proven to be an old copy is a
+    // reason for caution.
     if keeper.records_commits && (outdated.is_empty() || !has_old_copy) {
         return None;
     }
     let lacked =
         format!("{path} has {}, which a majority of the voters do not have", entries.words());
-    let stopped_end = end_of_majority(all, cluster, |holding| !holding.is_live);
+    // The entries that a majority of stopped nodes lacks.
+    let stopped_end = end_of_majority(all, cluster, |node| !node.is_live);
     let tail = stopped_end.and_then(|end| IndexRange::new(end.next()?, last));
     let finding = if has_old_copy || tail.is_some() && has_forgetful_leader(keeper, all, cluster) {
         let old = match outdated.as_slice() {
@@ -216,6 +221,11 @@ fn end_of_majority(
     all.iter().filter_map(|node| node.end).filter(is_end).min()
 }
 
+/// The voters whose logs end before `index`.
+fn voters_without<'h>(all: &'h [Holding<'h>], index: LogIndex) -> Vec<&'h Holding<'h>> {
+    all.iter().filter(|node| node.view.votes && node.end.is_some_and(|end| end < index)).collect()
+}
+
 fn note_on_live_copies(lacked: &str, behind: &str, keeper: &str) -> Finding {
     let found = format!(
         "{lacked}, as is normal for copies of running servers: if you restore them, do not let \
@@ -256,36 +266,42 @@ fn proves_old_copy(
 ) -> bool {
     let Some(term) = keeper.view.last_term else { return false };
     // A running server may have voted just after it was copied.
-    let has_live_candidate = all.iter().any(|it| it.is_live && it.is_outdated());
+    let has_live_candidate = all.iter().any(|node| node.is_live && node.is_outdated());
     let had_no_part = |at: usize| {
-        all.get(at).is_some_and(|it| !it.is_live)
+        all.get(at).is_some_and(|node| !node.is_live)
             && (cluster.ends_before_term(at, term)
                 || has_outdated && !has_live_candidate && cluster.elected_nobody_in(at, term))
     };
     cluster.membership.is_some() && cluster.is_majority(had_no_part)
 }
 
+/// The finding for committed entries that a majority lacks. The *witness* is the node that proves the most
+/// entries to be committed.
 fn proven_loss(
     all: &[Holding<'_>],
     cluster: &Cluster,
     verdict: &mut GroupVerdict,
 ) -> Option<Finding> {
-    let witness =
-        all.iter().min_by_key(|it| Reverse((it.committed, it.view.votes, !it.needs_mending)))?;
+    let witness = all
+        .iter()
+        .min_by_key(|node| Reverse((node.committed, node.view.votes, !node.needs_mending)))?;
     let committed = witness.committed?;
     let short_end = |counts: fn(&Holding<'_>) -> bool| {
         end_of_majority(all, cluster, counts).filter(|end| *end < committed)
     };
     // A running server may have received the entries just after it was copied.
-    let proven_end = short_end(|it| !it.is_live && !it.may_be_cut);
-    let readable_end = short_end(|it| !it.is_live);
+    let proven_end = short_end(|node| !node.is_live && !node.may_be_cut);
+    let readable_end = short_end(|node| !node.is_live);
     let end = proven_end.or(readable_end).or_else(|| short_end(|_| true))?;
-    let (lost, before) = (IndexRange::new(end.next()?, committed)?, committed.previous()?);
-    let behind: Vec<_> = all.iter().filter(|it| it.view.votes && it.ends_by(before)).collect();
+    let lost = IndexRange::new(end.next()?, committed)?;
+    let behind = voters_without(all, committed);
     // The node that knows of the commit may have no vote, while a voter has the entries too.
-    let has_all = |it: &&Holding<'_>| it.view.why_not.is_none() && it.end >= Some(committed);
-    let keeper = all.iter().filter(has_all).min_by_key(|it| Reverse(it.recency)).unwrap_or(witness);
-    let (path, entries, names) = (&keeper.view.path, lost.words(), paths(&behind));
+    let complete =
+        all.iter().filter(|node| node.view.why_not.is_none() && node.end >= Some(committed));
+    let keeper = complete.min_by_key(|node| Reverse(node.recency)).unwrap_or(witness);
+    let path = &keeper.view.path;
+    let entries = lost.words();
+    let names = paths(&behind);
     let finding = if proven_end.is_some() && cluster.membership.is_none() {
         let found = format!(
             "{path} has the committed {entries}, which most of these nodes lack. That is normal if you \
@@ -319,7 +335,7 @@ fn proven_loss(
     Some(finding.at_index(lost.first()).in_group(&verdict.group))
 }
 
-/// While those that run are a bare majority, nobody is elected without the vote of the `keeper`.
+/// While the running nodes are a bare majority, nobody is elected without the vote of the `keeper`.
 /// `None` if too few voters can start and would vote for it.
 fn order_of_starts(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster) -> Option<Remedy> {
     let path = &keeper.view.path;
@@ -327,11 +343,11 @@ fn order_of_starts(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster)
         return Some(mend_first(path));
     }
     // A later term would replace its entries.
-    let is_outranked = all.iter().any(|it| it.can_vote() && it.recency > keeper.recency);
+    let is_outranked = all.iter().any(|node| node.can_vote() && node.recency > keeper.recency);
     let mut others: Vec<_> =
-        all.iter().filter(|it| it.can_vote() && it.view.path != *path).collect();
-    // A log as new as its own could win too, which loses nothing.
-    others.sort_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
+        all.iter().filter(|node| node.can_vote() && node.view.path != *path).collect();
+    // A log as new as the keeper's could win too, which loses nothing.
+    others.sort_by_key(|node| (node.recency == keeper.recency, Reverse(node.end)));
     let is_enough = |others: &[&Holding<'_>]| {
         let is_started = |node: &Holding<'_>| {
             others.iter().chain([&keeper]).any(|other| other.view.path == node.view.path)
@@ -355,7 +371,7 @@ fn order_of_starts(keeper: &Holding<'_>, all: &[Holding<'_>], cluster: &Cluster)
 }
 
 fn paths(nodes: &[&Holding<'_>]) -> String {
-    nodes.iter().map(|it| it.view.path.as_str()).collect::<Vec<_>>().join(" and ")
+    nodes.iter().map(|node| node.view.path.as_str()).collect::<Vec<_>>().join(" and ")
 }
 
 /// Leaves out each of the `nodes` without which the rest is enough, beginning with the last. In joint

@@ -1,76 +1,38 @@
 //! Compares one group across all nodes, index by index, by reading their logs side by side.
+//!
+//! At each index:
+//!
+//! 1. The *common entry* is the entry that most nodes have. A tie goes to the highest term. If a
+//!    snapshot ends at the index, only entries of the snapshot's term can be the common entry. `fields`
+//!    decides whether two entries are the same.
+//! 2. A log *agrees* as long as it has the common entry, or *covers* the index with a snapshot or a
+//!    compaction. After the first index at which it does neither, it never agrees again.
+//! 3. If only one log has the common entry, while another node covers the index, that node may have had
+//!    a different entry. The agreement of that log then does not advance until a later entry is proven:
+//!    by a second log, or by a snapshot that ends with it.
+//! 4. The conflicts between pairs of nodes are recorded (`conflicts`).
 
+mod conflicts;
+mod fields;
+
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(super) use fields::Fields;
+
+use super::ahead::GroupLogs;
+use super::{ComparedNode, Conflict};
 use crate::compare::group::Side;
-use crate::compare::nodes::ahead::GroupLogs;
-use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide, Failure};
-use crate::compare::side_by_side::{Row, read_side_by_side};
-use crate::decode::same_meaning;
+use crate::compare::side_by_side::{Failure, Row, read_side_by_side};
 use crate::event::{Meter, Observer};
-use crate::model::EntryKind;
 use crate::model::{
-    AsEntryRef, Dialect, Entry, EntryFields, EntryRef, Field, GroupId, IndexRange, LogId, LogIndex,
+    AsEntryRef, Dialect, Entry, EntryKind, EntryRef, GroupId, IndexRange, LogId, LogIndex,
     LogState, Term,
 };
 use crate::node::Log;
 use crate::store::ahead::Ahead;
 use crate::store::open::memberships;
 use crate::store::servers::questions::Parting;
-
-/// The entry fields that are compared.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Fields {
-    entry: EntryFields,
-    /// Whether every node records terms.
-    pub(super) terms: bool,
-    /// Whether each node has written its own entry 1.
-    own_first_entry: bool,
-    /// Whether payloads and kinds can be compared only between some of the nodes.
-    has_mixed_encodings: bool,
-}
-
-/// The fields that Raft replicates and that the formats of all nodes can hold. Append times are
-/// left out: they come from a leader's clock, and a converted node may have lost them.
-pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
-    let terms = nodes.iter().all(|node| node.traits.holds_terms);
-    let entry = EntryFields {
-        term: terms,
-        extensions: nodes.iter().all(|node| node.traits.holds_extensions),
-        appended_at: false,
-        payload: !nodes.iter().any(|node| node.content.encrypts_entries()),
-        ..EntryFields::MEANING
-    };
-    let own_first_entry = nodes.iter().any(|node| node.writes_own_first_entry);
-    let has_mixed_encodings = nodes.iter().enumerate().any(|(position, node)| {
-        nodes.iter().take(position).any(|other| node.content.has_other_encoding_than(other.content))
-    });
-    Fields { entry, terms, own_first_entry, has_mixed_encodings }
-}
-
-impl Fields {
-    fn for_encodings(mut self, are_different: bool) -> Fields {
-        if are_different {
-            self.entry =
-                EntryFields { payload: false, kind: false, extensions: false, ..self.entry };
-        }
-        self
-    }
-
-    /// Fields that some node's format cannot hold, or that each node encrypts by itself.
-    pub(super) fn not_comparable(&self) -> Vec<String> {
-        [
-            (self.entry.term, "term"),
-            (self.entry.extensions, "extensions"),
-            (self.entry.payload && !self.has_mixed_encodings, "payload"),
-            (!self.has_mixed_encodings, "kind"),
-        ]
-        .into_iter()
-        .filter(|(compared, _)| !compared)
-        .map(|(_, name)| name.to_owned())
-        .collect()
-    }
-}
 
 /// One of the logs that are read side by side, and how it compares with the others so far.
 #[derive(Debug, Default)]
@@ -151,24 +113,54 @@ impl<'n> Lane<'n> {
             self.agrees_through = Some(index);
         }
     }
+
+    /// Records that the log has no entry at `index`.
+    fn record_absence(&mut self, index: LogIndex) {
+        self.agrees &= self.covers(index);
+        self.extend_agreement(index);
+    }
+
+    /// Records what the next entry shows about the log itself. `is_covered` says that another node has
+    /// this index only in its snapshot.
+    fn record_entry(&mut self, entry: &EntryRef<'_>, is_covered: bool) {
+        let index = entry.index;
+        if let Some(before) = self.last.replace(entry.id()) {
+            if before.term > entry.term {
+                self.before_fall = Some(before);
+            }
+            let is_within_term = before.term == entry.term && before.index.next() == Some(index);
+            if entry.kind == EntryKind::Noop && is_within_term && is_covered && !self.covers(index)
+            {
+                self.lone_noop = Some(index);
+            }
+        }
+        self.continues_snapshot |= self.snapshot_term_at(index) == Some(entry.term);
+    }
+}
+
+/// An index at which some node's entry has a higher term than the common entry.
+pub(super) struct Outvoted {
+    pub newer_term: Term,
+    /// For each node, whether it has the common entry.
+    pub has_older_entry: Vec<bool>,
 }
 
 /// The comparison of one group.
 pub(super) struct LogMerge<'n> {
     nodes: &'n [ComparedNode<'n>],
     group: GroupId,
-    fields: Fields,
+    pub(super) fields: Fields,
     pub(super) lanes: Vec<Lane<'n>>,
     /// For the positions of two nodes, the lower one first: where their logs part.
     pub(super) partings: BTreeMap<(usize, usize), Parting>,
+    /// Whether any conflict has been recorded.
     has_conflict: bool,
     /// The first index at which one node has a no-op and another a command of the same term, and these nodes.
     pub(super) skipped: Option<(LogIndex, usize, usize)>,
     /// The first conflict that is not [`ConflictKind::Impossible`].
     pub(super) diverged: Option<Conflict>,
-    /// Set at the first index where some node's entry has a higher term than the most common entry.
-    /// Holds that higher term, and which nodes have the common entry.
-    pub(super) higher_term_in_minority: Option<(Term, Vec<bool>)>,
+    /// The first index at which a higher term is outvoted.
+    pub(super) outvoted: Option<Outvoted>,
     /// The first conflict that Raft cannot produce.
     pub(super) impossible: Option<Conflict>,
     /// How the payload of a membership entry is encoded.
@@ -199,7 +191,7 @@ impl<'n> LogMerge<'n> {
             has_conflict: false,
             skipped: None,
             diverged: None,
-            higher_term_in_minority: None,
+            outvoted: None,
             impossible: None,
             dialect: nodes.iter().find_map(dialect_of).unwrap_or_default(),
             previous: None,
@@ -214,28 +206,16 @@ impl<'n> LogMerge<'n> {
             items.extend(all.filter(|(at, _)| positions.contains(at)).map(|(_, item)| item));
         }
         keep(&mut self.lanes, positions);
-        if let Some((_, holders)) = &mut self.higher_term_in_minority {
-            keep(holders, positions);
+        if let Some(outvoted) = &mut self.outvoted {
+            keep(&mut outvoted.has_older_entry, positions);
         }
     }
 
-    /// Whether every node records terms.
-    pub(super) fn has_terms(&self) -> bool {
-        self.fields.terms
-    }
-
-    fn fields_between(&self, a: usize, b: usize) -> Fields {
+    /// The fields in which the nodes at the positions `a` and `b` are compared.
+    pub(super) fn fields_between(&self, a: usize, b: usize) -> Fields {
         let pair = self.nodes.get(a).zip(self.nodes.get(b));
         self.fields
             .for_encodings(pair.is_some_and(|(a, b)| a.content.has_other_encoding_than(b.content)))
-    }
-
-    pub(super) fn compares_payloads(&self, a: usize, b: usize) -> bool {
-        self.fields_between(a, b).entry.payload
-    }
-
-    pub(super) fn has_own_first_entries(&self) -> bool {
-        self.fields.own_first_entry
     }
 
     /// The last indexes of all snapshots and compactions, ascending.
@@ -253,11 +233,13 @@ impl<'n> LogMerge<'n> {
         &mut self,
         rows: impl Iterator<Item = (LogIndex, Vec<Option<Entry>>)>,
     ) {
-        let (snapshot_ends, mut follows_entry) = (self.snapshot_ends(), false);
+        let snapshot_ends = self.snapshot_ends();
+        let mut follows_entry = false;
         for (index, row) in rows {
             let has_entry = row.iter().any(Option::is_some);
             if has_entry {
-                if let Some(before) = index.previous().filter(|_| !follows_entry) {
+                // Between two samples with entries, the logs have entries too.
+                if !follows_entry && let Some(before) = index.previous() {
                     self.compare_snapshots(&snapshot_ends, Some(before));
                 }
                 let borrowed = row.iter().map(|entry| entry.as_ref().map(Entry::as_entry_ref));
@@ -278,7 +260,8 @@ impl<'n> LogMerge<'n> {
     ) -> Result<(), Failure> {
         let snapshot_ends = self.snapshot_ends();
         std::thread::scope(|scope| {
-            let (mut logs, mut ahead) = (Vec::new(), ahead.into_iter());
+            let mut logs = Vec::new();
+            let mut ahead = ahead.into_iter();
             for (at, (side, lane)) in sides.iter_mut().zip(&self.lanes).enumerate() {
                 let log = match ahead.next().flatten() {
                     Some(log) => Ok(log),
@@ -307,7 +290,9 @@ impl<'n> LogMerge<'n> {
             // No entry has been compared yet. Indexes below the very first entry need no
             // comparison. But if no log has any entry, compare the snapshots.
             if through.is_none() {
-                snapshot_ends.iter().for_each(|end| self.compare_without_entries(*end));
+                for end in snapshot_ends {
+                    self.compare_without_entries(*end);
+                }
             }
             return;
         };
@@ -316,7 +301,9 @@ impl<'n> LogMerge<'n> {
                 self.compare_without_entries(*end);
             }
         }
-        if let Some(through) = through.filter(|through| *through > previous) {
+        if let Some(through) = through
+            && through > previous
+        {
             self.compare_without_entries(through);
         }
     }
@@ -324,8 +311,7 @@ impl<'n> LogMerge<'n> {
     /// Compares an index at which no node has an entry.
     fn compare_without_entries(&mut self, index: LogIndex) {
         for lane in &mut self.lanes {
-            lane.agrees &= lane.covers(index);
-            lane.extend_agreement(index);
+            lane.record_absence(index);
         }
         self.previous = Some(index);
     }
@@ -333,37 +319,79 @@ impl<'n> LogMerge<'n> {
     /// Compares an index at which some node has an entry.
     fn compare_entries(&mut self, index: LogIndex, row: &Row<'_>) {
         let common_term = self.find_common_entry(index, row).map(|entry| entry.term);
+        self.advance_lanes(index, row, common_term);
+
+        let mut pairs = row.iter().zip(&self.has_common_entry);
+        let all_agree = pairs.all(|(entry, has_common)| entry.is_none() || *has_common);
+        if !all_agree
+            && self.fields.entry.term
+            && self.outvoted.is_none()
+            && let Some(newer_term) = row.iter().flatten().map(|entry| entry.term).max()
+            && common_term < Some(newer_term)
+        {
+            let has_older_entry = self.has_common_entry.clone();
+            self.outvoted = Some(Outvoted { newer_term, has_older_entry });
+        }
+        // Even common entries can be a conflict if their logs have differed before, or if two nodes with the
+        // same encoding differ in a field that the common entry ignores.
+        if !all_agree || self.has_conflict || self.fields.has_mixed_encodings {
+            self.record_conflicts(index, row);
+        }
+        self.previous = Some(index);
+    }
+
+    /// Rule 1. Returns the common entry, and marks its nodes in `has_common_entry`. Returns `None` if no
+    /// entry has the term of a snapshot that ends here.
+    fn find_common_entry<'r>(
+        &mut self,
+        index: LogIndex,
+        row: &'r Row<'r>,
+    ) -> Option<&'r EntryRef<'r>> {
+        let snapshot = self.snapshot_ending_at(index);
+        let fields = self.fields.for_encodings(self.fields.has_mixed_encodings);
+        let is_same = |a: &EntryRef<'_>, b: &EntryRef<'_>| fields.are_same(a, b, self.dialect);
+        let entries = row.iter().flatten();
+        let candidates =
+            entries.clone().filter(|entry| snapshot.is_none_or(|(_, term)| entry.term == term));
+
+        // Usually all entries are the same, and nothing has to be counted.
+        let first = candidates.clone().next();
+        if first.is_none_or(|first| entries.clone().all(|entry| is_same(first, entry))) {
+            for (has_common, entry) in self.has_common_entry.iter_mut().zip(row) {
+                *has_common = first.is_some() && entry.is_some();
+            }
+            return first;
+        }
+
+        // Among equally good candidates, `min_by_key` returns the first.
+        let common = candidates.min_by_key(|candidate| {
+            let copies = entries.clone().filter(|entry| is_same(candidate, entry)).count();
+            Reverse((copies, candidate.term))
+        })?;
+        for (has_common, entry) in self.has_common_entry.iter_mut().zip(row) {
+            *has_common = entry.as_ref().is_some_and(|entry| is_same(entry, common));
+        }
+        Some(common)
+    }
+
+    /// Rules 2 and 3.
+    fn advance_lanes(&mut self, index: LogIndex, row: &Row<'_>, common_term: Option<Term>) {
         let entry_count = row.iter().flatten().count();
-        let common_count = self.has_common_entry.iter().filter(|has_it| **has_it).count();
-        // The common entry is proven if at least two logs have it, or if a snapshot ends at this
-        // index with the same term.
+        let common_count = self.has_common_entry.iter().filter(|has_common| **has_common).count();
+        // The common entry is proven by a second log, or by a snapshot that ends here with its term.
         let is_proven = common_count > 1
-            || self.lanes.iter().any(|lane| {
-                let committed = lane.snapshot_term_at(index);
-                committed.is_some() && committed == common_term
-            });
-        let is_covering = |(lane, entry): (&Lane<'_>, &Option<EntryRef<'_>>)| {
-            entry.is_none() && lane.covers(index)
-        };
-        let is_covered = self.lanes.iter().zip(row).any(is_covering);
+            || (common_term.is_some()
+                && self.lanes.iter().any(|lane| lane.snapshot_term_at(index) == common_term));
+        let is_covered =
+            self.lanes.iter().zip(row).any(|(lane, entry)| entry.is_none() && lane.covers(index));
         for ((lane, entry), has_common) in
             self.lanes.iter_mut().zip(row).zip(&self.has_common_entry)
         {
             let Some(entry) = entry else {
-                lane.agrees &= lane.covers(index);
-                lane.extend_agreement(index);
+                lane.record_absence(index);
                 continue;
             };
-            let before = lane.last.replace(entry.id());
-            lane.before_fall =
-                before.filter(|before| before.term > entry.term).or(lane.before_fall);
-            let is_within_term =
-                before.is_some_and(|it| it.term == entry.term && it.index.next() == Some(index));
-            if entry.kind == EntryKind::Noop && is_within_term && is_covered && !lane.covers(index)
-            {
-                lane.lone_noop = Some(index);
-            }
-            lane.continues_snapshot |= lane.snapshot_term_at(index) == Some(entry.term);
+            lane.record_entry(entry, is_covered);
             if entry_count > 1 {
                 lane.compared_from.get_or_insert(index);
             }
@@ -376,163 +404,17 @@ impl<'n> LogMerge<'n> {
             lane.is_unproven = !is_proven && (lane.is_unproven || is_covered);
             lane.extend_agreement(index);
         }
-        let mut pairs = row.iter().zip(&self.has_common_entry);
-        let all_agree = pairs.all(|(entry, has_common)| entry.is_none() || *has_common);
-        if !all_agree && self.fields.terms {
-            let newest = row.iter().flatten().map(|entry| entry.term).max();
-            let newest = newest.filter(|newest| common_term < Some(*newest));
-            let holders = &self.has_common_entry;
-            self.higher_term_in_minority =
-                self.higher_term_in_minority.take().or_else(|| Some((newest?, holders.clone())));
-        }
-        if !all_agree || self.has_conflict || self.fields.has_mixed_encodings {
-            self.compare_pairs(index, row);
-        }
-        self.previous = Some(index);
     }
 
-    /// Returns the entry that most nodes have, and marks these nodes in `has_common_entry`. A tie
-    /// goes to the highest term. If a snapshot ends at this index, only entries with the snapshot's
-    /// term are candidates. Returns `None` if there is no candidate.
-    fn find_common_entry<'r>(
-        &mut self,
-        index: LogIndex,
-        row: &'r Row<'r>,
-    ) -> Option<&'r EntryRef<'r>> {
-        let committed = self.snapshot_term_at(index);
-        let may_count = |entry: &&EntryRef<'_>| committed.is_none_or(|term| entry.term == term);
-        let fields = self.fields.for_encodings(self.fields.has_mixed_encodings);
-        let dialect = self.dialect;
-        let is_same =
-            |one: &EntryRef<'_>, other: &EntryRef<'_>| is_same_entry(one, other, &fields, dialect);
-        let copies =
-            |one: &EntryRef<'_>| row.iter().flatten().filter(|other| is_same(one, other)).count();
-        let mut best = row.iter().flatten().find(may_count);
-        if let Some(first) = best
-            && !row.iter().flatten().all(|entry| is_same(first, entry))
-        {
-            let mut best_copies = copies(first);
-            for entry in row.iter().flatten().filter(may_count) {
-                let (count, best_term) = (copies(entry), best.map(|best| best.term));
-                if (best_copies, best_term) < (count, Some(entry.term)) {
-                    (best, best_copies) = (Some(entry), count);
-                }
-            }
-            for (has_it, entry) in self.has_common_entry.iter_mut().zip(row) {
-                let pair = entry.as_ref().zip(best);
-                *has_it = pair.is_some_and(|(entry, best)| is_same(entry, best));
-            }
-        } else {
-            for (has_it, entry) in self.has_common_entry.iter_mut().zip(row) {
-                *has_it = best.is_some() && entry.is_some();
-            }
+    /// The position of the first node whose snapshot ends at `index`, and the term of that committed
+    /// entry. `None` if terms are not compared.
+    fn snapshot_ending_at(&self, index: LogIndex) -> Option<(usize, Term)> {
+        if !self.fields.entry.term {
+            return None;
         }
-        best
-    }
-
-    /// The term of the committed entry at `index`, if a snapshot ends there.
-    fn snapshot_term_at(&self, index: LogIndex) -> Option<Term> {
-        let snapshot_term = self.lanes.iter().find_map(|lane| lane.snapshot_term_at(index));
-        snapshot_term.filter(|_| self.fields.terms)
-    }
-
-    /// Compares the entries of each pair of nodes. If a node's snapshot ends at this index, also
-    /// compares the snapshot's term with the other nodes' entries.
-    fn compare_pairs(&mut self, index: LogIndex, row: &Row<'_>) {
-        for (a, entry_a) in row.iter().enumerate() {
-            let Some(entry_a) = entry_a else { continue };
-            for (b, entry_b) in row.iter().enumerate().skip(a + 1) {
-                let Some(entry_b) = entry_b else { continue };
-                let fields = self.fields_between(a, b);
-                let is_same = is_same_entry(entry_a, entry_b, &fields, self.dialect);
-                let diverged = self.partings.contains_key(&(a, b));
-                let is_same_term = self.fields.terms && entry_a.term == entry_b.term;
-                // One leader writes all entries of a term. So if two logs have entries of the same
-                // term at an index, these entries and all before them must be equal.
-                let kind = match (is_same_term, is_same, diverged) {
-                    // A lost record may have replaced the entries in which the logs differ.
-                    (true, true, true) if self.may_show_replaced_entries(a, b) => continue,
-                    (true, false, _) | (true, true, true) => ConflictKind::Impossible,
-                    (false, false, _) => ConflictKind::Diverged,
-                    (_, true, _) => continue,
-                };
-                self.skipped = self.skipped.or(match (entry_a.kind, entry_b.kind) {
-                    _ if !fields.entry.kind => None,
-                    (EntryKind::Noop, EntryKind::Command) if is_same_term => Some((index, a, b)),
-                    (EntryKind::Command, EntryKind::Noop) if is_same_term => Some((index, b, a)),
-                    _ => None,
-                });
-                let sides = [(a, entry_a.term), (b, entry_b.term)];
-                let within =
-                    self.previous.and_then(|before| IndexRange::new(before.next()?, index));
-                let within = within.unwrap_or(IndexRange::single(index));
-                self.partings.entry((a, b)).or_insert(Parting {
-                    within,
-                    sides,
-                    has_term_later: false,
-                });
-                self.add_conflict(index, kind, sides);
-            }
-        }
-        for parting in self.partings.values_mut() {
-            let [a, b] = parting.sides;
-            let ((lower, _), (_, higher)) = if a.1 < b.1 { (a, b) } else { (b, a) };
-            let entry = row.get(lower).and_then(Option::as_ref);
-            parting.has_term_later |= entry.is_some_and(|entry| entry.term == higher);
-        }
-        let Some(committed) = self.snapshot_term_at(index) else { return };
-        let has_snapshot = |lane: &Lane<'_>| lane.snapshot_term_at(index).is_some();
-        let Some(holder) = self.lanes.iter().position(has_snapshot) else { return };
-        let term = |entry: &Option<EntryRef<'_>>| entry.as_ref().map(|entry| entry.term);
-        let other = row.iter().map(term).enumerate().find_map(|(node, term)| {
-            term.filter(|term| *term != committed && node != holder).map(|term| (node, term))
-        });
-        if let Some(other) = other {
-            self.add_conflict(index, ConflictKind::Diverged, [(holder, committed), other]);
-        }
-    }
-
-    /// Whether two logs have parted at an entry whose older version is on a node that has lost records.
-    fn may_show_replaced_entries(&self, a: usize, b: usize) -> bool {
-        let Some(Parting { sides: [one, other], .. }) = self.partings.get(&(a, b)) else {
-            return false;
-        };
-        let older = if one.1 < other.1 { one.0 } else { other.0 };
-        one.1 != other.1 && self.nodes.get(older).is_some_and(ComparedNode::has_lost_records)
-    }
-
-    /// Keeps the first conflict of each kind. `between` holds the positions of two nodes and the
-    /// terms of their entries.
-    fn add_conflict(&mut self, index: LogIndex, kind: ConflictKind, between: [(usize, Term); 2]) {
-        self.has_conflict = true;
-        let side = |(node, term): (usize, Term)| ConflictSide {
-            path: self.nodes.get(node).map_or("", |node| node.path).to_owned(),
-            term,
-        };
-        let [a, b] = between.map(side);
-        let found = match kind {
-            ConflictKind::Impossible => &mut self.impossible,
-            ConflictKind::Diverged | ConflictKind::Forked => &mut self.diverged,
-        };
-        let group = &self.group;
-        found.get_or_insert_with(|| Conflict { group: group.clone(), index, kind, a, b });
-    }
-}
-
-/// Whether two entries are the same. Memberships are compared by their meaning, because each server
-/// of a new cluster encodes the initial membership itself.
-fn is_same_entry(a: &EntryRef<'_>, b: &EntryRef<'_>, fields: &Fields, dialect: Dialect) -> bool {
-    if std::ptr::eq(a, b) {
-        return true;
-    }
-    let without_payload = EntryFields { payload: false, ..fields.entry };
-    match a.difference(b, &fields.entry) {
-        None => true,
-        Some(Field::Payload) => {
-            a.difference(b, &without_payload).is_none()
-                && (fields.own_first_entry && a.index == LogIndex(1)
-                    || same_meaning(dialect, a.kind, a.payload_bytes(), b.payload_bytes()))
-        }
-        Some(_) => false,
+        self.lanes
+            .iter()
+            .enumerate()
+            .find_map(|(node, lane)| Some((node, lane.snapshot_term_at(index)?)))
     }
 }

@@ -1,6 +1,6 @@
 //! Decides which reason the operator gets if the nodes of an application get no recovery.
 
-use crate::compare::nodes::{Comparison, NoRestart};
+use super::{Comparison, NoRestart};
 use crate::compare::recover::Refusal;
 
 /// That reason.

@@ -1,30 +1,44 @@
-//! Asks the server of a cluster whether its nodes fit together.
+//! Collects the objections to the nodes of one group, and applies objections to the verdicts.
+//!
+//! An objection comes from the rules of the nodes' server, from a command that only some nodes have
+//! skipped, or from a damaged id. `histories`, `quorums`, `lost_commits`, `old_leaders` and
+//! `unknown_members` raise their own.
 
-use crate::compare::nodes::merge::LogMerge;
-use crate::compare::nodes::procedures::{doubtful_skip, forgotten_skip};
-use crate::compare::nodes::{ComparedNode, ConflictKind, Outcome};
-use crate::model::{Code, GroupId};
+use super::merge::LogMerge;
+use super::procedures::{doubtful_skip, forgotten_skip};
+use super::{ComparedNode, ConflictKind, NodeView, Outcome};
+use crate::model::remedy::{Loss, Procedure, Remedy};
+use crate::model::{Code, Finding, GroupId};
 use crate::store::servers::questions::{Objection, Peer, Peers};
+use crate::store::servers::{differ_in_one_byte, is_uuid};
 
+/// The objections that follow from comparing the entries of `group`.
 pub(super) fn of(
     nodes: &[ComparedNode<'_>],
     group: &GroupId,
     merge: &LogMerge<'_>,
 ) -> Vec<Objection> {
     let mut objections = of_server(nodes, group, merge);
-    objections.extend(merge.skipped.and_then(|(index, skipper, other)| {
-        Some(Objection::of(forgotten_skip(index, nodes.get(skipper)?.path, nodes.get(other)?.path)))
-    }));
-    let can_skip =
-        |node: &ComparedNode<'_>| node.content.server.is_some_and(|it| it.operation.undo.is_some());
-    let lanes = || nodes.iter().zip(&merge.lanes);
-    objections.extend(lanes().filter(|(node, _)| can_skip(node)).find_map(|(skipper, lane)| {
-        let index = lane.lone_noop.filter(|_| merge.skipped.is_none())?;
-        let ahead = lanes().filter(|(_, lane)| lane.covered_through >= Some(index));
-        let ahead: Vec<&str> = ahead.map(|(node, _)| node.path).collect();
-        Some(Objection::of(doubtful_skip(index, skipper.path, &ahead.join(" and "))))
-    }));
+    objections.extend(skipped_command(nodes, merge).map(Objection::of));
     objections
+}
+
+/// The finding for a command that one node has replaced with a no-op, or else for a no-op that may be
+/// such a replacement.
+fn skipped_command(nodes: &[ComparedNode<'_>], merge: &LogMerge<'_>) -> Option<Finding> {
+    if let Some((index, skipper, other)) = merge.skipped {
+        return Some(forgotten_skip(index, nodes.get(skipper)?.path, nodes.get(other)?.path));
+    }
+    let lanes = nodes.iter().zip(&merge.lanes);
+    for (node, lane) in lanes.clone() {
+        let can_skip = node.content.server.is_some_and(|server| server.operation.undo.is_some());
+        if can_skip && let Some(index) = lane.lone_noop {
+            let ahead = lanes.filter(|(_, lane)| lane.covered_through >= Some(index));
+            let ahead = Vec::from_iter(ahead.map(|(node, _)| node.path));
+            return Some(doubtful_skip(index, node.path, &ahead.join(" and ")));
+        }
+    }
+    None
 }
 
 /// Empty unless all nodes run the same server, and have a log of `group`.
@@ -49,28 +63,61 @@ fn of_server(nodes: &[ComparedNode<'_>], group: &GroupId, merge: &LogMerge<'_>) 
         .check_cluster(&Peers { nodes, partings: merge.partings.values().copied().collect() })
 }
 
-pub(super) fn apply(
-    Objection { finding, keep_only, explains_conflict, unfit }: Objection,
-    outcome: &mut Outcome,
-) {
-    outcome.findings.push(finding);
+/// A warning for each node that would be a member but for one character of its id. Two real UUIDs are
+/// never so alike.
+pub(super) fn changed_ids(
+    nodes: &[ComparedNode<'_>],
+    views: &[NodeView],
+) -> impl Iterator<Item = Objection> {
+    nodes.iter().zip(views).filter_map(|(node, view)| {
+        let id = view.no_member_since.and(view.member.as_ref())?;
+        let servers = &node.content.log(&view.group)?.membership.as_ref()?.servers;
+        let mut ids = servers.iter().map(|server| &server.id);
+        if ids.clone().any(|listed| listed == id) {
+            return None;
+        }
+        let member = ids.find(|listed| is_uuid(listed) && differ_in_one_byte(id, listed))?;
+        let found = format!(
+            "{}: its id {id} differs from the id of member {member} in one character, so it is \
+             most likely that member with a damaged id",
+            view.path
+        );
+        let text =
+            format!("Keep its data, write {member} into its node-id file, and compare again");
+        let remedy = Remedy::from(Procedure::sentence("write-id", Loss::Nothing, &text));
+        let finding = Finding::note(Code::DOUBTFUL_MEMBERS, found).with_remedy(remedy);
+        Some(Objection::of(finding.in_group(&view.group)))
+    })
+}
+
+/// Adds the finding of an objection to the `outcome`. The objection's effects apply to all groups,
+/// whichever group has raised it.
+pub(super) fn apply(objection: Objection, outcome: &mut Outcome) {
+    outcome.findings.push(objection.finding);
     let cluster = &mut outcome.cluster;
-    if let Some(keep) = keep_only {
-        cluster.nodes.iter_mut().for_each(|view| view.may_lead = Some(false));
+    // No node may start as it is.
+    if let Some(keep) = objection.keep_only {
+        for view in &mut cluster.nodes {
+            view.may_lead = Some(false);
+        }
         for verdict in &mut cluster.groups {
-            (verdict.most_complete, verdict.may_lead) = (keep.clone(), Vec::new());
+            verdict.most_complete = keep.clone();
+            verdict.may_lead.clear();
         }
     }
-    for path in unfit {
-        cluster
-            .nodes
-            .iter_mut()
-            .filter(|view| view.path == path)
-            .for_each(|view| view.may_lead = Some(false));
-        cluster.groups.iter_mut().for_each(|verdict| verdict.may_lead.retain(|it| *it != path));
+    for path in objection.unfit {
+        for view in cluster.nodes.iter_mut().filter(|view| view.path == path) {
+            view.may_lead = Some(false);
+        }
+        for verdict in &mut cluster.groups {
+            verdict.may_lead.retain(|leader| *leader != path);
+        }
     }
-    if explains_conflict {
-        let conflicts = cluster.groups.iter_mut().filter_map(|it| it.conflict.as_mut());
-        conflicts.chain(&mut cluster.conflict).for_each(|it| it.kind = ConflictKind::Impossible);
+    // The logs differ for a reason that Raft cannot resolve, so every conflict is serious.
+    if objection.explains_conflict {
+        let conflicts = cluster.groups.iter_mut().flat_map(|verdict| &mut verdict.conflict);
+        for conflict in conflicts.chain(&mut cluster.conflict) {
+            conflict.kind = ConflictKind::Impossible;
+        }
     }
 }

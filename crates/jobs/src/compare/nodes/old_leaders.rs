@@ -2,6 +2,13 @@
 //!
 //! Such a leader has the same files as a follower that lags. So the finding is an error only if the node's id
 //! or name shows that it is the leader, or if lost commits (R136) or a recorded restore prove an old copy.
+//!
+//! 1. A *suspect* is an intact node that lacks entries which the leader in its own vote has written.
+//! 2. A suspect *must wait* until the others have a leader, unless it is known to be another member, is a live
+//!    copy, or may not run openraft.
+//! 3. A group is *at risk* if a suspect that must wait is that leader, or if the group has an old copy. The
+//!    suspects that must wait then may not lead.
+//! 4. `procedures` chooses the start order.
 
 mod procedures;
 mod withdrawal_procedures;
@@ -9,12 +16,11 @@ mod withdrawal_procedures;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::compare::nodes::procedures::MEND_FIRST;
-use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, START_IN_ORDER};
-use crate::model::remedy::Remedy;
+use super::procedures::{MEND_FIRST, has_remedy};
+use super::{ComparedNode, GroupVerdict, NodeView, START_IN_ORDER};
 use crate::model::{Code, Finding, GroupId, LogIndex, Severity, Term};
+use crate::node::Cluster;
 use crate::node::resuming::OldLeader;
-use crate::node::{Cluster, Log};
 use crate::store::servers::questions::Objection;
 
 pub(super) use withdrawal_procedures::offer_withdrawal;
@@ -59,21 +65,16 @@ impl<'n> Group<'n> {
         nodes: &[ComparedNode<'n>],
         cluster: Cluster,
         views: &[NodeView],
-        verdict: &GroupVerdict,
+        id: &GroupId,
         risk: Option<&Finding>,
     ) -> Option<Group<'n>> {
         let risk = risk.map(|finding| finding.code);
-        let has_two_histories = verdict
-            .conflict
-            .as_ref()
-            .is_some_and(|conflict| conflict.kind != ConflictKind::Diverged);
         // The operator must first choose among the nodes, and then compares again.
-        if has_two_histories || risk == Some(Code::SEPARATE_QUORUMS) {
+        if risk == Some(Code::SEPARATE_QUORUMS) {
             return None;
         }
-        let id = verdict.group.clone();
         let mut suspects: Vec<Suspect> =
-            (0..nodes.len()).filter_map(|node| suspect(nodes, node, &id)).collect();
+            (0..nodes.len()).filter_map(|node| suspect(nodes, node, id)).collect();
         if suspects.is_empty() && risk.is_none() {
             return None;
         }
@@ -85,14 +86,21 @@ impl<'n> Group<'n> {
         suspects.retain(|suspect| {
             let is_newer_copy = |other: usize| {
                 members.get(other) == members.get(suspect.node)
-                    && recency(nodes, other, &id) > recency(nodes, suspect.node, &id)
+                    && recency(nodes, other, id) > recency(nodes, suspect.node, id)
             };
             suspect.is_leader.is_none() || !(0..nodes.len()).any(is_newer_copy)
         });
         let has_old_copy = risk == Some(Code::LOST_COMMIT)
             || suspects.iter().any(|suspect| suspect.is_shortened && suspect.is_leader.is_none())
-            || (cluster.membership.is_none() && most_lack_commits(nodes, &suspects, &id));
-        Some(Group { id, nodes: nodes.to_vec(), cluster, members, suspects, has_old_copy })
+            || (cluster.membership.is_none() && most_lack_commits(nodes, &suspects, id));
+        Some(Group {
+            id: id.clone(),
+            nodes: nodes.to_vec(),
+            cluster,
+            members,
+            suspects,
+            has_old_copy,
+        })
     }
 
     fn waiting(&self) -> impl Iterator<Item = &Suspect> {
@@ -106,6 +114,18 @@ impl<'n> Group<'n> {
 
     pub(super) fn is_at_risk(&self) -> bool {
         self.waiting().any(|suspect| suspect.is_leader == Some(true) || self.has_old_copy)
+    }
+
+    /// Takes the nodes that must wait off the list of those that the operator may start first.
+    pub(super) fn exclude_from_leaders(&self, views: &mut [NodeView], verdict: &mut GroupVerdict) {
+        if !self.is_at_risk() {
+            return;
+        }
+        for suspect in self.waiting() {
+            let Some(view) = views.get_mut(suspect.node) else { continue };
+            view.may_lead = Some(false);
+            verdict.may_lead.retain(|path| *path != view.path);
+        }
     }
 
     fn finding(&self) -> Option<Finding> {
@@ -177,7 +197,8 @@ pub(super) fn object(
     let mut order = procedures::start_order(nodes, groups);
     // No node may start while only a damaged node has committed entries.
     if order.is_some()
-        && let Some(first) = objections.iter().find(|it| has_remedy(&it.finding, MEND_FIRST))
+        && let Some(first) =
+            objections.iter().find(|objection| has_remedy(&objection.finding, MEND_FIRST))
     {
         order = first.finding.remedy().cloned();
     }
@@ -195,7 +216,7 @@ pub(super) fn object(
     }
 }
 
-/// The same for groups that live on different nodes. Each gets its own order.
+/// Like [`object`], for groups that live on different nodes. Each gets its own order.
 pub(super) fn object_separately(groups: &[Group<'_>], objections: &mut Vec<Objection>) {
     let mut by_group: BTreeMap<&GroupId, Vec<Objection>> =
         groups.iter().map(|group| (&group.id, Vec::new())).collect();
@@ -209,26 +230,6 @@ pub(super) fn object_separately(groups: &[Group<'_>], objections: &mut Vec<Objec
         let mut own = by_group.remove(&group.id).unwrap_or_default();
         object(&group.nodes, std::slice::from_ref(group), &mut own);
         objections.append(&mut own);
-    }
-}
-
-fn has_remedy(finding: &Finding, name: &str) -> bool {
-    matches!(finding.remedy(), Some(Remedy::Procedure(procedure)) if procedure.name == name)
-}
-
-/// Takes the nodes that must wait off the list of those that the operator may start first.
-pub(super) fn exclude_from_leaders(
-    group: &Group<'_>,
-    views: &mut [NodeView],
-    verdict: &mut GroupVerdict,
-) {
-    if !group.is_at_risk() {
-        return;
-    }
-    for suspect in group.waiting() {
-        let Some(view) = views.get_mut(suspect.node) else { continue };
-        view.may_lead = Some(false);
-        verdict.may_lead.retain(|path| *path != view.path);
     }
 }
 
@@ -249,7 +250,7 @@ fn suspect(nodes: &[ComparedNode<'_>], position: usize, group: &GroupId) -> Opti
     let is_shortened = node.is_shortened(group);
     let others = nodes.iter().enumerate();
     let with_more = others.filter(|(_, other)| has_entry_after(other, group, &leader, end));
-    let (ahead, _) = with_more.max_by_key(|(other, _)| recency(nodes, *other, group))?;
+    let (ahead, _) = with_more.max_by_key(|(_, other)| other.recency(group))?;
     Some(Suspect {
         node: position,
         leader,
@@ -283,6 +284,7 @@ fn has_entry_after(
         && end.next().and_then(|next| node.source.term_at(group, next)) == Some(leader.term)
 }
 
+/// The likely member id of each node.
 fn member_ids(
     nodes: &[ComparedNode<'_>],
     views: &[NodeView],
@@ -318,7 +320,7 @@ fn member_ids(
 }
 
 fn recency(nodes: &[ComparedNode<'_>], node: usize, group: &GroupId) -> Option<(Term, LogIndex)> {
-    nodes.get(node)?.content.log(group).and_then(Log::recency)
+    nodes.get(node)?.recency(group)
 }
 
 fn paths<'n>(nodes: &[ComparedNode<'n>], chosen: impl IntoIterator<Item = usize>) -> Vec<&'n str> {

@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::ComparedNode;
+use super::merge::LogMerge;
+use super::subject::Origin;
 use crate::compare::group::Side;
-use crate::compare::nodes::merge::LogMerge;
-use crate::compare::nodes::subject::Origin;
-use crate::compare::nodes::{ComparedNode, Failure};
 use crate::compare::outline::Outline;
+use crate::compare::side_by_side::Failure;
 use crate::compare::summary::{marks_of, outline_of};
 use crate::event::{Meter, Observer};
 use crate::model::{Entry, GroupId, IndexRange, LogIndex};
@@ -54,39 +55,43 @@ pub(super) fn read(
         Origin::Summary(_, read) => Some(read.outlines.get(group).cloned().unwrap_or_default()),
         Origin::Store(_) => None,
     };
+    // Two outlines can be compared only at the indexes at which both have a digest.
     let mut marks: BTreeSet<u64> =
         nodes.iter().filter_map(|node| node.content.log(group)).flat_map(marks_of).collect();
     marks.extend(nodes.iter().filter_map(recorded).flat_map(|outline| outline.digests.into_keys()));
     let mut sides = sides.iter_mut();
-    let outline = |(at, node): (usize, &ComparedNode<'_>)| {
-        if let Some(outline) = recorded(node) {
-            return Ok(outline);
-        }
-        let Some((side, log)) = sides.next().zip(node.content.log(group)) else {
-            return Ok(Outline::default());
-        };
-        outline_of(side, log, &marks, meter, observer)
-            .map_err(|error| Failure { node: Some(at), error })
-    };
-    nodes.iter().enumerate().map(outline).collect()
+    let mut outlines = Vec::new();
+    for (position, node) in nodes.iter().enumerate() {
+        outlines.push(if let Some(outline) = recorded(node) {
+            outline
+        } else if let Some((side, log)) = sides.next().zip(node.content.log(group)) {
+            outline_of(side, log, &marks, meter, observer)
+                .map_err(|error| Failure { node: Some(position), error })?
+        } else {
+            Outline::default()
+        });
+    }
+    Ok(outlines)
 }
 
 /// Feeds the `outlines` of the `nodes` to `merge`, and returns what they cannot tell.
 pub(super) fn merge(
     merge: &mut LogMerge<'_>,
-    (nodes, group): (&[ComparedNode<'_>], &GroupId),
+    nodes: &[ComparedNode<'_>],
+    group: &GroupId,
     outlines: &[Outline],
 ) -> Vec<Untold> {
-    let own_first = merge.has_own_first_entries().then(|| IndexRange::single(LogIndex(1)));
-    let (mut untold, mut different) = (Vec::new(), BTreeMap::new());
+    let own_first = merge.fields.own_first_entry.then(|| IndexRange::single(LogIndex(1)));
+    let mut untold = Vec::new();
+    let mut different = BTreeMap::new();
     let logs = || nodes.iter().zip(outlines).enumerate();
     for (a, (node_a, outline_a)) in logs() {
         for (b, (node_b, outline_b)) in logs().skip(a + 1) {
             let hold_extensions = [node_a, node_b].iter().all(|node| node.traits.holds_extensions);
-            let has_digests =
-                hold_extensions || !outline_a.has_extensions && !outline_b.has_extensions;
-            let has_digests = has_digests && merge.compares_payloads(a, b);
-            let contents = outline_a.compare(outline_b, (merge.has_terms(), has_digests));
+            let have_no_extensions = !outline_a.has_extensions && !outline_b.has_extensions;
+            let fields = merge.fields_between(a, b).entry;
+            let has_digests = fields.payload && (hold_extensions || have_no_extensions);
+            let contents = outline_a.compare(outline_b, (fields.term, has_digests));
             let tell = |kind, entries| {
                 let nodes = [node_a, node_b].map(|node| node.path.to_owned());
                 Untold { group: group.clone(), kind, entries, nodes }
@@ -97,12 +102,15 @@ pub(super) fn merge(
             if let Some(first) =
                 contents.different.into_iter().find(|range| Some(*range) != own_first)
             {
-                untold
-                    .extend((first.count() > 1).then(|| tell(UntoldKind::FirstDifference, first)));
+                if first.count() > 1 {
+                    untold.push(tell(UntoldKind::FirstDifference, first));
+                }
                 different.insert((a, b), first);
             }
         }
     }
+
+    // Sample the indexes at and around the ends of each term, difference and snapshot.
     let runs = outlines.iter().flat_map(|outline| &outline.runs).map(|(range, _)| *range);
     let ends =
         runs.chain(different.values().copied()).flat_map(|range| [range.first(), range.last()]);
@@ -132,10 +140,14 @@ fn labels(
     for node in 0..count {
         // Other pairs may have their digests at other indexes.
         let differs = |other| {
-            different.get(&(other, node)).is_some_and(|it| it.intersection(*here).is_some())
+            different.get(&(other, node)).is_some_and(|range| range.intersection(*here).is_some())
         };
-        let taken: BTreeSet<_> =
-            labels.iter().enumerate().filter(|(at, _)| differs(*at)).map(|(_, it)| *it).collect();
+        let taken: BTreeSet<_> = labels
+            .iter()
+            .enumerate()
+            .filter(|(other, _)| differs(*other))
+            .map(|(_, label)| *label)
+            .collect();
         labels.push((0..).find(|label| !taken.contains(label)).unwrap_or_default());
     }
     labels

@@ -2,9 +2,12 @@
 //!
 //! A node takes no part if it is no member and has no log of the group, or only a replica that awaits its
 //! deletion. Without ids, the replicas beyond the number of members count as removed, beginning with the oldest.
+//!
+//! Only a sharded cluster has removed replicas. Such a replica still takes part if its log is newer than those of
+//! the other replicas, if it has committed different entries, or if removed replicas could elect a leader.
 
-use crate::compare::nodes::ComparedNode;
-use crate::compare::nodes::merge::Lane;
+use super::ComparedNode;
+use super::merge::Lane;
 use crate::model::GroupId;
 use crate::node::{Cluster, Log, Membership};
 
@@ -20,7 +23,7 @@ pub(super) fn of_group(
     let mut chosen = Vec::from_iter(0..nodes.len());
     let is_listed = |node: usize| {
         let id = all.likely_id(node)?;
-        Some(all.membership.as_ref()?.servers.iter().any(|server| server.id == id))
+        Some(lists(all.membership.as_ref()?, id))
     };
     if !is_sharded {
         let replicas = chosen.iter().filter(|node| log(**node).is_some());
@@ -68,6 +71,11 @@ pub(super) fn of_group(
     };
     chosen.retain(|node| !removed.contains(node) || still_matters(*node));
     chosen
+}
+
+/// Whether `id` is among the `members`, with or without a vote.
+pub(super) fn lists(members: &Membership, id: &str) -> bool {
+    members.servers.iter().any(|server| server.id == id)
 }
 
 fn has_voters_of(log: &Log, members: &Membership) -> bool {

@@ -10,6 +10,11 @@ pub(crate) const START_IN_ORDER: &str = "start-in-order";
 pub(super) const MEND_FIRST: &str = "mend-first";
 pub(super) const DELETE_AHEAD: &str = "delete-replicas-ahead";
 
+/// Whether the remedy of `finding` is the procedure of this `name`.
+pub(super) fn has_remedy(finding: &Finding, name: &str) -> bool {
+    matches!(finding.remedy(), Some(Remedy::Procedure(procedure)) if procedure.name == name)
+}
+
 /// The error for a node that still has the command which the node `skipper` has replaced by a no-op.
 pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) -> Finding {
     let found = format!(
@@ -57,7 +62,7 @@ pub(super) fn start_in_order(keeper: &str, others: &str) -> Remedy {
         .into()
 }
 
-/// The same, if `keeper` cannot be elected.
+/// For committed entries that only a minority has, if `keeper` cannot be elected.
 pub(super) fn recover_from(keeper: &str) -> Remedy {
     let command = [Word::shell("raftlog recover "), Word::Node(keeper.into())];
     Procedure::new("recover", Loss::LaterWrites)
@@ -69,7 +74,7 @@ pub(super) fn recover_from(keeper: &str) -> Remedy {
         .into()
 }
 
-/// The same for an application, whose recovery keeps the members.
+/// Like [`recover_from`], for an application, whose recovery keeps the members.
 pub(super) fn recover_with_all<'p>(keeper: &str, nodes: impl Iterator<Item = &'p str>) -> Remedy {
     let nodes = nodes.flat_map(|path| [Word::shell(" "), Word::Node(path.into())]);
     let command = Vec::from_iter([Word::shell("raftlog recover")].into_iter().chain(nodes));
@@ -91,7 +96,7 @@ pub(super) fn start_without(outdated: &str, others: &[&str]) -> Remedy {
         .into()
 }
 
-/// The same, if each side may have writes that the other lacks.
+/// For two sides, if each side may have writes that the other lacks.
 pub(super) fn choose_side(one: &str, other: &str) -> Remedy {
     Procedure::new("choose-side", Loss::LaterWrites)
         .say("keep all nodes stopped, and back them up")

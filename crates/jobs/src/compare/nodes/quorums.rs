@@ -3,15 +3,19 @@
 //! A candidate counts votes by the membership in its own files. A follower that merely lags may have an
 //! old membership too, but Raft ensures that a majority of those members have newer logs, and refuse it
 //! their votes. So only votes that the given nodes would grant are counted.
+//!
+//! 1. An *elector* is a node that can start, and whose files show how it would vote. Nodes that have the
+//!    newest voters are set aside.
+//! 2. An elector is a *rival* if its election would split the cluster or lose committed entries.
+//! 3. If the electors that would vote for a rival are a quorum of the rival's own membership, they are a
+//!    separate quorum, and none of them may lead.
 
 use std::collections::BTreeSet;
 
-use crate::compare::nodes::procedures::{choose_side, start_without};
-use crate::compare::nodes::{
-    ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNot, WhyNotKind,
-};
+use super::procedures::{choose_side, start_without};
+use super::{ComparedNode, GroupVerdict, NodeView, WhyNot, WhyNotKind};
 use crate::model::{Code, Finding, LogIndex, Term};
-use crate::node::{Cluster, Log, Membership};
+use crate::node::{Cluster, Membership};
 use crate::store::snapshots::is_hashicorp_format;
 
 /// A node that can start, and whose files show how it would vote.
@@ -21,6 +25,8 @@ struct Elector<'n> {
     ids: BTreeSet<&'n str>,
     membership: Option<&'n Membership>,
     recency: Option<(Term, LogIndex)>,
+    /// The index in `recency`.
+    last: Option<LogIndex>,
 }
 
 impl<'n> Elector<'n> {
@@ -31,20 +37,25 @@ impl<'n> Elector<'n> {
             && !log.snapshots_in_view
             && log.is_only_voter() != Some(true);
         let has_peers_file =
-            node.content.recovery.as_ref().is_some_and(|it| !it.members.is_empty());
+            node.content.recovery.as_ref().is_some_and(|file| !file.members.is_empty());
         if may_be_newer || has_peers_file || node.content.obstacle(&view.group).is_some() {
             return None;
         }
-        let is_joining = node.writes_own_first_entry && last_index(log) <= Some(LogIndex(1));
+        let recency = log.recency();
+        let last = recency.map(|(_, index)| index);
+        let is_joining = node.writes_own_first_entry && last <= Some(LogIndex(1));
         let membership = if is_joining { None } else { log.membership.as_ref() };
         let ids = match &view.member {
             Some(id) => BTreeSet::from([id.as_str()]),
             None => {
-                let listed = membership.iter().flat_map(|it| &it.servers).map(|it| it.id.as_str());
-                listed.filter(|id| all.iter().all(|it| it.member.as_deref() != Some(id))).collect()
+                let listed =
+                    membership.iter().flat_map(|own| &own.servers).map(|server| server.id.as_str());
+                listed
+                    .filter(|id| all.iter().all(|other| other.member.as_deref() != Some(id)))
+                    .collect()
             }
         };
-        Some(Elector { path: node.path, ids, membership, recency: log.recency() })
+        Some(Elector { path: node.path, ids, membership, recency, last })
     }
 
     fn is_among(&self, voters: &BTreeSet<&str>) -> bool {
@@ -56,10 +67,11 @@ impl<'n> Elector<'n> {
         let sets = self.membership?.voter_sets();
         let is_voter = |node: &Elector<'_>| sets.iter().any(|set| node.is_among(set));
         let votes: Vec<_> =
-            all.iter().filter(|it| is_voter(it) && it.recency <= self.recency).collect();
+            all.iter().filter(|node| is_voter(node) && node.recency <= self.recency).collect();
         let has_majority = |set: &BTreeSet<&str>| {
-            let nodes = votes.iter().filter(|it| it.is_among(set));
-            let ids: BTreeSet<_> = nodes.clone().flat_map(|it| &it.ids).collect();
+            let nodes = votes.iter().filter(|node| node.is_among(set));
+            let ids: BTreeSet<_> = nodes.clone().flat_map(|node| &node.ids).collect();
+            // Unidentified nodes count only as far as there are ids left for them.
             nodes.count().min(ids.len()) >= majority(set)
         };
         (is_voter(self) && sets.iter().all(has_majority)).then_some(votes)
@@ -68,8 +80,7 @@ impl<'n> Elector<'n> {
     /// For an unknown current membership: whether it lacks committed entries, and has too few voters for the
     /// `given` nodes.
     fn is_from_before_growth(&self, given: usize, committed: Option<LogIndex>) -> bool {
-        let last = self.recency.map(|(_, index)| index);
-        last < committed && self.membership.is_some_and(|own| own.voter_count() < given)
+        self.last < committed && self.membership.is_some_and(|own| own.voter_count() < given)
     }
 
     /// Whether its election would split the cluster, or lose committed entries. Otherwise it would only
@@ -77,14 +88,14 @@ impl<'n> Elector<'n> {
     fn is_rival_of(&self, newest: &Membership, committed: Option<LogIndex>) -> bool {
         let Some(own) = self.membership.map(Membership::voter_sets) else { return false };
         let current = newest.voter_sets();
-        let last = self.recency.map(|(_, index)| index);
+        // A majority of its own voters and a majority of the current voters need not overlap.
         let are_disjoint = own.iter().all(|own| {
             current.iter().all(|set| majority(own) + majority(set) <= own.union(set).count())
         });
         // A sole voter writes the next membership itself, so it cannot lag behind that entry.
         let is_old_sole_voter =
-            own.iter().all(|set| set.len() == 1) && last < Some(newest.since.index);
-        are_disjoint || is_old_sole_voter || last < committed
+            own.iter().all(|set| set.len() == 1) && self.last < Some(newest.since.index);
+        are_disjoint || is_old_sole_voter || self.last < committed
     }
 }
 
@@ -92,11 +103,7 @@ fn majority(voters: &BTreeSet<&str>) -> usize {
     voters.len() / 2 + 1
 }
 
-fn last_index(log: &Log) -> Option<LogIndex> {
-    log.recency().map(|(_, index)| index)
-}
-
-/// The finding for such nodes. If there are any, `views` and `verdict` no longer let them lead.
+/// The finding for the separate quorums. If there are any, `views` and `verdict` no longer let them lead.
 pub(super) fn check(
     nodes: &[ComparedNode<'_>],
     cluster: &Cluster,
@@ -104,11 +111,6 @@ pub(super) fn check(
     verdict: &mut GroupVerdict,
 ) -> Option<Finding> {
     let group = &verdict.group;
-    let has_two_histories =
-        verdict.conflict.as_ref().is_some_and(|it| it.kind != ConflictKind::Diverged);
-    if has_two_histories || cluster.is_replaced {
-        return None;
-    }
     let newest = cluster.membership.as_ref();
     if newest.is_none() && !cluster.is_application {
         return None;
@@ -119,35 +121,37 @@ pub(super) fn check(
         .filter_map(|(node, view)| Elector::of(node, view, views))
         .collect();
     // A quorum that needs a node with the newest membership is not separate.
-    electors.retain(|it| {
-        it.membership.is_none_or(|own| Some(own.voter_sets()) != newest.map(Membership::voter_sets))
+    electors.retain(|elector| {
+        elector
+            .membership
+            .is_none_or(|own| Some(own.voter_sets()) != newest.map(Membership::voter_sets))
     });
     let rivals = electors.iter().filter(|elector| match newest {
         Some(newest) => elector.is_rival_of(newest, verdict.committed_through),
         None => elector.is_from_before_growth(nodes.len(), verdict.committed_through),
     });
-    let quorums = rivals.filter_map(|it| it.quorum(&electors));
-    let paths: BTreeSet<&str> = quorums.flatten().map(|it| it.path).collect();
-    let (apart, others): (Vec<&ComparedNode<'_>>, Vec<_>) =
-        nodes.iter().partition(|it| paths.contains(it.path));
+    let quorums = rivals.filter_map(|rival| rival.quorum(&electors));
+    let paths: BTreeSet<&str> = quorums.flatten().map(|elector| elector.path).collect();
+    let (apart, others): (Vec<&str>, Vec<&str>) =
+        nodes.iter().map(|node| node.path).partition(|path| paths.contains(path));
     if apart.is_empty() || others.is_empty() {
         return None;
     }
 
     // A log that is only an older copy ends before the newest membership.
-    let end = apart.iter().filter_map(|it| last_index(it.content.log(group)?)).max();
-    let has_own_entries = newest.is_some_and(|newest| end >= Some(newest.since.index))
-        || views.iter().any(|it| paths.contains(&*it.path) && it.differs_from.is_some());
-    let apart: Vec<&str> = apart.iter().map(|it| it.path).collect();
-    let others: Vec<&str> = others.iter().map(|it| it.path).collect();
-    for view in views.iter_mut().filter(|it| apart.contains(&&*it.path)) {
+    let nodes_apart = nodes.iter().filter(|node| apart.contains(&node.path));
+    let end = nodes_apart.filter_map(|node| node.recency(group)).map(|(_, last)| last).max();
+    let mut has_own_entries = newest.is_some_and(|newest| end >= Some(newest.since.index));
+    for view in views.iter_mut().filter(|view| apart.contains(&view.path.as_str())) {
+        has_own_entries |= view.differs_from.is_some();
         let reason = "do not start it, because it could form a separate cluster".to_owned();
         view.why_not = Some(WhyNot { kind: WhyNotKind::OtherMembers, reason });
         view.may_lead = Some(false);
     }
     verdict.may_lead.retain(|path| !apart.contains(&path.as_str()));
 
-    let (names, other_names) = (apart.join(" and "), others.join(" and "));
+    let names = apart.join(" and ");
+    let other_names = others.join(" and ");
     let verb = if apart.len() == 1 { "has" } else { "have" };
     let found = format!(
         "{names} {verb} a different membership, and can elect a leader without {other_names}: \

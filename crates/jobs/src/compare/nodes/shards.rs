@@ -1,5 +1,10 @@
 //! The replicas of an application with many groups. A node starts, and is emptied, with all its groups, so any
 //! advice about a node must hold for each of them.
+//!
+//! This module describes each group as a [`Shard`], with a [`Replica`] for each node that has a log of the group
+//! or should have one. `order` searches for a start order that is safe for all groups, and `ids` decides whether
+//! that order must also be safe without the ids of the nodes. `advice` uses the order for the remedies of a
+//! comparison, and `recovery` for a cluster that has lost nodes.
 
 mod advice;
 mod ids;
@@ -8,7 +13,8 @@ mod recovery;
 
 use std::collections::BTreeSet;
 
-use crate::compare::nodes::{ComparedNode, Comparison, GroupVerdict, NodeView, old_leaders};
+use super::participants::lists;
+use super::{ComparedNode, Comparison, GroupVerdict, NodeView, old_leaders};
 use crate::model::remedy::Precaution;
 use crate::model::{GroupId, LogIndex, Term};
 use crate::node::{Cluster, Log, Membership};
@@ -28,7 +34,7 @@ pub(crate) struct Shards {
     pub is_sharded: bool,
     nodes: Vec<Node>,
     groups: Vec<Shard>,
-    /// The groups whose replicas have ids, read without them.
+    /// The groups whose replicas have ids, described as if those ids were unknown.
     groups_without_ids: Vec<Shard>,
     /// Whether the nodes have groups that were not compared.
     has_other_groups: bool,
@@ -56,7 +62,7 @@ pub(super) struct Shard {
     /// Whether it is being created or has just got new voters, so that some replicas need not exist yet.
     is_forming: bool,
     learners: usize,
-    /// Whether the ids of the nodes were left out of this reading.
+    /// Whether the group is described as if the ids of the nodes were unknown.
     ignores_ids: bool,
     /// Whether the operator has given the id of each replica.
     has_given_ids: bool,
@@ -123,53 +129,11 @@ impl Shard {
         verdict: &GroupVerdict,
     ) -> Shard {
         let members = cluster.membership.as_ref();
-        let last_change = members.map(|members| (members.since.term, members.since.index));
-        let has_only_current_members = |own: &Membership| {
-            members.is_none_or(|current| {
-                own.servers.iter().all(|one| current.servers.iter().any(|other| other.id == one.id))
-            })
-        };
         let mut replicas = Vec::new();
         for (position, node) in nodes.iter().enumerate() {
-            let log = node.content.log(&verdict.group);
             let place = participants.iter().position(|other| *other == position);
             let view = place.and_then(|place| views.get(place));
-            if log.is_none() && view.is_none() {
-                continue;
-            }
-            let id_of_node = node.content.identity.as_ref().map(|identity| identity.id.clone());
-            let id = log.and_then(|log| log.given_id.clone()).or(id_of_node);
-            let own = log.and_then(|log| log.membership.as_ref());
-            let end = log.and_then(end_of);
-            let may_be_removed = match own {
-                Some(own) => !has_only_current_members(own),
-                None => end.is_some() && end < last_change,
-            };
-            let is_listed = id
-                .as_ref()
-                .zip(members)
-                .map(|(id, members)| members.servers.iter().any(|server| server.id == *id));
-            let role = match view {
-                None => Role::Removed,
-                Some(view) if !view.votes => Role::NonVoter,
-                Some(_) if id.is_some() || !may_be_removed => Role::Voter,
-                Some(_) => Role::Doubtful,
-            };
-            let differs_from = view.and_then(|view| view.differs_from);
-            let last_common = differs_from.map_or(end.map(|(_, last)| last), LogIndex::previous);
-            replicas.push(Replica {
-                node: position,
-                id,
-                has_log: log.is_some(),
-                is_listed,
-                may_be_removed,
-                role,
-                end,
-                own_voters: voter_sets(own),
-                has_commits: view.is_some() && last_common >= verdict.committed_through,
-                is_damaged: node.content.obstacle(&verdict.group).is_some(),
-                resumes: Resumes::No,
-            });
+            replicas.extend(Replica::of(position, node, view, members, verdict));
         }
         let learners = members.map_or(0, |members| members.servers.len() - members.voter_count());
         ids::doubt_oldest_nameless(&mut replicas, learners);
@@ -215,12 +179,57 @@ impl Shard {
 }
 
 impl Replica {
+    /// `view` is `None` if the node takes no part in the verdict. It then has a replica only if it has a log.
+    fn of(
+        position: usize,
+        node: &ComparedNode<'_>,
+        view: Option<&NodeView>,
+        members: Option<&Membership>,
+        verdict: &GroupVerdict,
+    ) -> Option<Replica> {
+        let log = node.content.log(&verdict.group);
+        if log.is_none() && view.is_none() {
+            return None;
+        }
+        let id_of_node = node.content.identity.as_ref().map(|identity| identity.id.clone());
+        let id = log.and_then(|log| log.given_id.clone()).or(id_of_node);
+        let own = log.and_then(|log| log.membership.as_ref());
+        let end = log.and_then(end_of);
+        let may_be_removed = members.is_some_and(|current| match own {
+            Some(own) => !own.servers.iter().all(|server| lists(current, &server.id)),
+            None => end.is_some_and(|end| end < (current.since.term, current.since.index)),
+        });
+        let role = match view {
+            None => Role::Removed,
+            Some(view) if !view.votes => Role::NonVoter,
+            Some(_) if id.is_some() || !may_be_removed => Role::Voter,
+            Some(_) => Role::Doubtful,
+        };
+        let differs_from = view.and_then(|view| view.differs_from);
+        let last_common = differs_from.map_or(end.map(|(_, last)| last), LogIndex::previous);
+        Some(Replica {
+            node: position,
+            is_listed: members.zip(id.as_ref()).map(|(members, id)| lists(members, id)),
+            id,
+            has_log: log.is_some(),
+            may_be_removed,
+            role,
+            end,
+            own_voters: voter_sets(own),
+            has_commits: view.is_some() && last_common >= verdict.committed_through,
+            is_damaged: node.content.obstacle(&verdict.group).is_some(),
+            resumes: Resumes::No,
+        })
+    }
+
     fn may_vote(&self) -> bool {
         matches!(self.role, Role::Voter | Role::Doubtful)
     }
 }
 
 impl Shards {
+    /// `None` unless the nodes are those of an application that is sharded or has several groups. `groups` must be
+    /// in the order of their ids.
     pub(super) fn of(
         nodes: &[ComparedNode<'_>],
         mut groups: Vec<Shard>,
@@ -282,8 +291,8 @@ impl Shards {
         nodes.into_iter().filter_map(|node| Some(self.nodes.get(node)?.path.clone())).collect()
     }
 
-    /// The groups that cannot elect a leader. One that is forming counts only beside others, which suggest that
-    /// nodes are missing.
+    /// The groups that cannot elect a leader. A forming group counts only if another group has no leader
+    /// either, although it is not forming. That suggests that nodes are missing.
     pub(super) fn without_leader(&self) -> Vec<&GroupId> {
         let stuck = || self.groups.iter().filter(|group| !group.can_elect);
         if stuck().all(|group| group.is_forming) {

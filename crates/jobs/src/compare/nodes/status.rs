@@ -1,16 +1,19 @@
 //! The verdict of a comparison, and what the operator should do next.
+//!
+//! [`Comparison::concern`] finds the most serious concern. It first looks for a serious conflict and for
+//! the findings that have a concern of their own, and then uses [`Comparison::standing`].
+//! [`Comparison::status`] maps that concern to the verdict.
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::empty_voters::may_be_too_few;
+use super::procedures::has_remedy;
+use super::{Comparison, Conflict, GroupVerdict, NodeView, START_IN_ORDER, Standing};
 use crate::compare::addresses::Address;
-use crate::compare::nodes::{
-    Comparison, Conflict, GroupVerdict, NodeView, START_IN_ORDER, Standing,
-};
 use crate::compare::recover::{Refusal, lone_copy, renamed_voter};
-use crate::model::remedy::{Advice, Remedy};
+use crate::model::remedy::Advice;
 use crate::model::{Code, Finding, Severity};
-use crate::node::Cluster;
 
 /// The verdict on a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -70,7 +73,8 @@ impl Comparison {
         if findings.with_code(Code::STATES_DIFFER) > 0 {
             return Some(Concern::DifferentData);
         }
-        let are_all_compared = !self.outcome.cluster.nodes.iter().any(|node| self.is_missed(node));
+        let are_all_compared = self.missed().next().is_none();
+        // `lost_commits` reports a possible loss as such a warning.
         let is_possible_loss = |finding: &Finding| {
             finding.code == Code::UNCHECKED
                 && finding.severity == Severity::Warning
@@ -108,8 +112,8 @@ impl Comparison {
     pub fn can_elect(&self) -> Option<bool> {
         let cluster = &self.outcome.cluster;
         let mut compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
-        let is_known = compared.clone().all(|it| it.may_lead.is_some())
-            && compared.any(|it| it.last_index.is_some());
+        let is_known = compared.clone().all(|node| node.may_lead.is_some())
+            && compared.any(|node| node.last_index.is_some());
         is_known.then(|| self.groups_without_leader().is_empty())
     }
 
@@ -118,15 +122,8 @@ impl Comparison {
         if self.outcome.cluster.groups.iter().any(|group| group.voters.is_none()) {
             return Some("the voters are unknown");
         }
-        let may_be_too_few = |group: &Cluster| {
-            group.needs_ids() && !group.is_majority(|node| group.recency(node).is_some())
-        };
-        self.application
-            .as_ref()?
-            .groups
-            .iter()
-            .any(may_be_too_few)
-            .then_some("it is unknown which nodes vote")
+        let groups = &self.application.as_ref()?.groups;
+        groups.iter().any(may_be_too_few).then_some("it is unknown which nodes vote")
     }
 
     /// Whether the nodes are those of an application on openraft or raft-rs.
@@ -135,7 +132,7 @@ impl Comparison {
     }
 
     fn separate_quorums(&self) -> Option<&Finding> {
-        self.outcome.findings.iter().find(|it| it.code == Code::SEPARATE_QUORUMS)
+        self.outcome.findings.iter().find(|finding| finding.code == Code::SEPARATE_QUORUMS)
     }
 
     pub(crate) fn refuse_separate_quorums(&self) -> Result<(), Refusal> {
@@ -161,21 +158,19 @@ impl Comparison {
     /// The order of starts that saves entries of which no file says whether they were committed, or
     /// that holds back a node which may be an old leader.
     pub fn cautious_start(&self) -> Option<&Advice> {
-        let cautions = self.outcome.findings.iter().filter(|it| !it.is_error());
-        let mut advice = cautions.filter_map(|it| it.advice.as_ref());
-        advice.find(|it| matches!(&it.remedy, Remedy::Procedure(it) if it.name == START_IN_ORDER))
+        let mut cautions = self.outcome.findings.iter().filter(|finding| !finding.is_error());
+        cautions.find(|finding| has_remedy(finding, START_IN_ORDER))?.advice.as_ref()
     }
 
     /// Whether `recover` is the next step if the missing voters are permanently lost.
     pub fn suggests_recovery(&self) -> bool {
+        if !self.lacks_majority() || self.separate_quorums().is_some() {
+            return false;
+        }
         if self.is_sharded() {
-            return self.lacks_majority()
-                && self.separate_quorums().is_none()
-                && self.obstacles.is_empty();
+            return self.obstacles.is_empty();
         }
         (self.is_recovered_by_steps || self.is_of_application())
-            && self.lacks_majority()
-            && self.separate_quorums().is_none()
             && !matches!(self.node_to_keep(), Err(Refusal::DoesNotStart { .. } | Refusal::NoLog))
     }
 

@@ -3,8 +3,8 @@
 
 use std::cmp::Reverse;
 
-use crate::compare::nodes::empty_voters::ApplicationCluster;
-use crate::compare::nodes::{Cluster, ComparedNode, ConflictKind, START_IN_ORDER};
+use super::empty_voters::ApplicationCluster;
+use super::{Cluster, ComparedNode, Conflict, START_IN_ORDER};
 use crate::model::remedy::{Loss, Procedure, Remedy};
 use crate::model::{Code, Finding};
 use crate::store::servers::questions::Objection;
@@ -16,9 +16,8 @@ pub(super) fn object(
     cluster: &Cluster,
     objections: &mut Vec<Objection>,
 ) {
-    let has_two_histories =
-        cluster.conflict.as_ref().is_some_and(|conflict| conflict.kind != ConflictKind::Diverged);
-    if has_two_histories || nodes.iter().all(|node| node.is_live) {
+    let has_serious_conflict = cluster.conflict.as_ref().is_some_and(Conflict::is_serious);
+    if has_serious_conflict || nodes.iter().all(|node| node.is_live) {
         return;
     }
     let may_be_outdated = |node: &usize| may_have_other_members(nodes, application, cluster, *node);

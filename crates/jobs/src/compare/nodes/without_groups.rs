@@ -1,23 +1,24 @@
 //! A node whose replicas have all moved away has no group. It is healthy unless a group still counts on it.
 
-use crate::compare::nodes::{Comparison, NodeView};
+use super::given_members::NodeToCompare;
+use super::{Comparison, NodeView};
 use crate::model::GroupId;
-use crate::node::{Cluster, Log, NodeState};
+use crate::node::{Cluster, Log};
 use crate::store::Format;
 
 /// A redb file without groups is read as one empty log without a name. Beside named groups, that is no group.
-pub(super) fn drop_unnamed_logs(nodes: &mut [Option<NodeState>]) {
-    let mut logs = nodes.iter().flatten().flat_map(|node| &node.logs);
+pub(super) fn drop_unnamed_logs(nodes: &mut [NodeToCompare<'_>]) {
+    let mut logs = nodes.iter().flat_map(|node| &node.state.logs);
     if !logs.any(|log| log.group.name().is_some()) {
         return;
     }
     let is_blank = |log: &Log| {
         log.group.name().is_none() && log.recency().is_none() && log.state.hard.term.is_none()
     };
-    for node in nodes.iter_mut().flatten() {
-        let is_intact = node.damage.errors() == 0 && node.broken.errors() == 0;
-        if node.application.is_some() && is_intact && node.logs.iter().all(is_blank) {
-            node.logs.clear();
+    for NodeToCompare { state, .. } in nodes {
+        let is_intact = state.damage.errors() == 0 && state.broken.errors() == 0;
+        if state.application.is_some() && is_intact && state.logs.iter().all(is_blank) {
+            state.logs.clear();
         }
     }
 }

@@ -6,7 +6,7 @@ use super::ids::Ids;
 use super::order::{CHECK_IDS, Election, Goal, names};
 use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups, name_of};
 use crate::compare::nodes::START_IN_ORDER;
-use crate::compare::nodes::procedures::{DELETE_AHEAD, MEND_FIRST, mend_first};
+use crate::compare::nodes::procedures::{DELETE_AHEAD, MEND_FIRST, has_remedy, mend_first};
 use crate::model::remedy::{Loss, Procedure, Remedy};
 use crate::model::{Code, Finding, Findings};
 use crate::store::servers::questions::Objection;
@@ -14,13 +14,7 @@ use crate::store::servers::questions::Objection;
 /// A note names at most this many groups.
 const GROUPS_NAMED_MAX: usize = 5;
 
-fn procedure_of(finding: &Finding) -> Option<&str> {
-    match finding.remedy()? {
-        Remedy::Procedure(procedure) => Some(procedure.name),
-        _ => None,
-    }
-}
-
+/// Whether the remedy of `finding` concerns the order of the starts.
 fn needs_order(finding: &Finding) -> bool {
     let codes = [Code::LOST_COMMIT, Code::RESUMING_LEADER, Code::UNCHECKED];
     codes.contains(&finding.code) && finding.remedy().is_some()
@@ -46,7 +40,6 @@ impl Shards {
         if has_lost_commit && let Some(remedy) = self.without_learners_ahead() {
             for Objection { finding, .. } in objections.iter_mut() {
                 if needs_order(finding) {
-                    finding.advice = None;
                     *finding = finding.clone().with_remedy(remedy.clone());
                 }
             }
@@ -61,7 +54,7 @@ impl Shards {
             objections.push(Objection::of(note.with_remedy(no_order())));
         }
         let findings = || objections.iter().map(|objection| &objection.finding);
-        let repair = findings().find(|finding| procedure_of(finding) == Some(MEND_FIRST));
+        let repair = findings().find(|finding| has_remedy(finding, MEND_FIRST));
         let repair = repair.and_then(|finding| finding.remedy().cloned());
         let is_at_risk = findings().any(|finding| needs_order(finding) && finding.is_error());
         let mut remedy = repair.or_else(|| self.common_order());
@@ -70,6 +63,7 @@ impl Shards {
         }
         for Objection { finding, .. } in objections {
             if needs_order(finding) {
+                // Without a common order, the order for one group must not remain.
                 finding.advice = None;
                 *finding = finding.clone().with_remedy(remedy.clone());
             }

@@ -1,7 +1,20 @@
 //! Plans how the groups of an application get leaders again while every surviving node keeps its data.
+//!
+//! The lost nodes return empty, and vote. The first of these reasons refuses the plan:
+//!
+//! 1. A node cannot start, is a backup or a live copy, or is left out. A directory without a log and a superseded
+//!    backup do not count.
+//! 2. The nodes have groups that were not compared.
+//! 3. The number of voters is unknown.
+//! 4. Nothing is lost, so no recovery is needed.
+//! 5. Only the roles of some replicas could show that the plan is safe, and they are unknown.
+//! 6. In some group, no voter has an up-to-date log.
+//! 7. No start order is safe for all groups.
+//!
+//! An order that is safe whatever the ids of the nodes are is preferred. Otherwise the operator must check the ids.
 
 use super::ids::Ids;
-use super::order::{CHECK_IDS, Election, Goal, Start, names};
+use super::order::{CHECK_IDS, Election, Goal, Start, StartOrder, names};
 use super::{Role, Shard, Shards, listed, listed_groups, name_of};
 use crate::compare::nodes::empty_voters::REPLACE_LOST_NODES;
 use crate::compare::nodes::{Comparison, NoRestart};
@@ -67,7 +80,9 @@ impl Shards {
         text
     }
 
-    /// `idle` are the intact nodes without groups, which start with the empty ones.
+    /// Checks reasons 2 to 7, and returns the plan. `stated` is the number of voters that the operator has stated,
+    /// and `blank` are the directories without a log. `idle` are the intact nodes without groups, which start with
+    /// the empty nodes.
     fn recovery(
         &self,
         stated: Option<usize>,
@@ -83,7 +98,7 @@ impl Shards {
         let without_roles = names(elections.iter().filter(|group| group.needs_roles()));
         let unknown_roles = NoRestart::UnknownRoles { groups: listed_groups(&without_roles) };
         let Some(assumed_voters) = assumed_voters else {
-            // The members give the number too, so one answer is enough.
+            // A members file gives the number too, so ask only for that file if the roles are needed.
             return Err(if without_roles.is_empty() {
                 NoRestart::UnknownVoters
             } else {
@@ -116,8 +131,7 @@ impl Shards {
         let with_any_ids = self.elections(goal, Ids::Doubted, Some(assumed_voters));
         let order_for_any_ids = self.start_order(&with_any_ids, goal);
         let needs_ids = order_for_any_ids.is_none();
-        let Some(mut order) = order_for_any_ids.or_else(|| self.start_order(&elections, goal))
-        else {
+        let Some(order) = order_for_any_ids.or_else(|| self.start_order(&elections, goal)) else {
             let at_risk =
                 names(elections.iter().filter(|group| group.needs_order(&survivors, goal)));
             let groups = listed_groups(&at_risk);
@@ -127,9 +141,31 @@ impl Shards {
         let planned = if needs_ids { &elections } else { &with_any_ids };
         // A member that has no log here is an empty replica by the ids, and may be a lost node without them.
         let missing_voters = planned.iter().map(Election::lost_voters).max().unwrap_or(0);
-        let without_members = names(elections.iter().filter(|group| group.shard.voters.is_empty()));
-        let mut steps = precautions(blank);
-        if !without_members.is_empty() {
+        let mut recovery = ShardedRecovery {
+            survivors: self.paths(survivors),
+            first: self.paths(order.first.clone()),
+            empty,
+            missing_voters,
+            without_quorum,
+            without_copy,
+            without_members: names(elections.iter().filter(|group| group.shard.voters.is_empty())),
+            steps: precautions(blank),
+        };
+        self.add_steps(&mut recovery, order, assumed_voters, needs_ids);
+        Ok(recovery)
+    }
+
+    /// Adds the steps that follow the precautions. `needs_ids` says that the `order` is safe only if the ids of the
+    /// nodes are right.
+    fn add_steps(
+        &self,
+        recovery: &mut ShardedRecovery,
+        mut order: StartOrder,
+        assumed_voters: usize,
+        needs_ids: bool,
+    ) {
+        let ShardedRecovery { empty, without_copy, steps, .. } = recovery;
+        if !recovery.without_members.is_empty() {
             steps.push(format!(
                 "these steps assume {assumed_voters} voters in each group whose members are unknown. The \
                  surviving logs of such a group are equal, so it is safe whatever their roles are. If all of \
@@ -140,12 +176,12 @@ impl Shards {
         if needs_ids {
             steps.push(CHECK_IDS.to_owned());
         }
-        if missing_voters == 0 && empty.is_empty() {
+        if recovery.missing_voters == 0 && empty.is_empty() {
             order.later.retain(|start| *start != Start::EmptyNodes);
         } else {
             steps.push(REPLACE_LOST_NODES.to_owned());
         }
-        if !without_quorum.is_empty() && self.groups.iter().any(Shard::has_absent_member) {
+        if !recovery.without_quorum.is_empty() && self.groups.iter().any(Shard::has_absent_member) {
             steps.push(CREATE_REPLICAS.to_owned());
         }
         let mut empty_nodes = "the empty nodes".to_owned();
@@ -165,31 +201,20 @@ impl Shards {
         if !without_copy.is_empty() {
             steps.push(format!(
                 "restore the data of {} from a backup through the application, because no leader can supply it",
-                listed_groups(&without_copy)
+                listed_groups(without_copy)
             ));
         }
-        Ok(ShardedRecovery {
-            survivors: self.paths(survivors),
-            first: self.paths(order.first),
-            empty,
-            missing_voters,
-            without_quorum,
-            without_copy,
-            without_members,
-            steps,
-        })
     }
 
-    /// Such a replica does not know that it was removed, and empty nodes would vote for it.
+    /// A removed replica does not know that it was removed, and empty nodes would vote for it.
     fn step_for_removed_replicas(&self) -> Option<String> {
-        let has_removed = |group: &&Shard| {
+        let with_removed = self.groups.iter().filter(|group| {
             group
                 .replicas
                 .iter()
-                .any(|replica| replica.role != Role::Voter && replica.role != Role::NonVoter)
-        };
-        let groups =
-            Vec::from_iter(self.groups.iter().filter(has_removed).map(|group| name_of(&group.id)));
+                .any(|replica| matches!(replica.role, Role::Doubtful | Role::Removed))
+        });
+        let groups = Vec::from_iter(with_removed.map(|group| name_of(&group.id)));
         (!groups.is_empty()).then(|| {
             format!(
                 "let the application delete any removed replicas of {} on the running nodes, because empty nodes \
@@ -253,8 +278,7 @@ impl Comparison {
         if !shards.is_sharded && !self.needs_all_survivors(voters, blank.len()) {
             return None;
         }
-        let missed = self.outcome.cluster.nodes.iter().filter(|node| self.is_missed(node));
-        let mut unusable = Vec::from_iter(missed.map(|node| node.path.clone()));
+        let mut unusable = Vec::from_iter(self.missed().map(|node| node.path.clone()));
         unusable.retain(|path| !blank.contains(path));
         unusable.extend(self.obstacles.keys().map(|(path, _)| path.clone()));
         unusable
