@@ -9,8 +9,8 @@ use crate::formats::embedded::StoreKind;
 use crate::formats::fastlog::{ANCHOR_FILE, FastLogStore};
 use crate::formats::redb::RedbStore;
 use crate::journal::{self, Status};
-use crate::open::Input;
 use crate::open::interrupted_import::{destination_of, waiting_copy};
+use crate::open::{Input, only};
 use crate::servers::has_word_for_copy;
 use crate::target::CHANGES_FOLDER;
 use crate::target::imported::{self, export_number};
@@ -83,14 +83,14 @@ pub(super) fn is_proven_copy(
         || open(&original).is_some_and(|log| is_earlier_copy(copied.as_ref(), log.as_ref()))
 }
 
-/// Those of the redb `stores` that have the log only as it was before it moved to the FastLog with these
+/// The redb `stores` that have the log only as it was before it moved to the FastLog with these
 /// `files`. Every copy of a state machine that once shared the log's file is such a store.
-pub(super) fn with_abandoned_log<'s>(
+pub(super) fn with_abandoned_log(
     shared: &Arc<dyn Fs>,
     files: &AppFiles,
-    mut stores: Vec<&'s Path>,
+    mut stores: Vec<PathBuf>,
     schema: &RedbSchema,
-) -> Vec<&'s Path> {
+) -> Vec<PathBuf> {
     let fs = shared.as_ref();
     if stores.is_empty() {
         return stores;
@@ -115,13 +115,17 @@ pub(super) fn with_abandoned_log<'s>(
     stores
 }
 
+/// Completes `files` with the path of the state machine's store, unless the application has declared it.
+/// The journal of a conversion is asked first, because its answer is certain and that of a search is not.
 fn with_searched_state(fs: &dyn Fs, log: &dyn Store, mut files: AppFiles, node: &Path) -> AppFiles {
     if export_number(&files.fastlog).is_some() {
         files.is_detached = true;
         return files;
     }
-    let is_declared = files.record.as_ref().is_some_and(|record| record.is_state_declared);
-    let Some(state) = files.state.as_mut().filter(|_| !is_declared) else { return files };
+    if files.record.as_ref().is_some_and(|record| record.is_state_declared) {
+        return files;
+    }
+    let Some(state) = &mut files.state else { return files };
     if !state.is_certain
         && let Some(path) = installed_at(fs, state, &files.fastlog)
     {
@@ -171,6 +175,7 @@ fn search(
         kind_of_store(fs, file) == Some(StoreKind::Redb)
             && !has_other_fastlog(fs, parent_of(file), fastlog)
     });
+    // Prefer the files in the directories above the FastLog.
     files.sort_by_key(|file| !fastlog.starts_with(parent_of(file)));
     let name = state.path.as_deref().and_then(Path::file_name);
     if let Some(named) = files.iter().find(|file| file.file_name() == name) {
@@ -185,7 +190,7 @@ fn search(
     files.retain(|file| {
         if is_described { state.has_its_tables(fs, file, log) } else { is_unexplained(file) }
     });
-    <[PathBuf; 1]>::try_from(files).ok().map(|[only]| only)
+    only(files)
 }
 
 fn has_other_fastlog(fs: &dyn Fs, dir: &Path, fastlog: &Path) -> bool {

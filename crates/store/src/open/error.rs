@@ -106,7 +106,9 @@ impl OpenError {
                 &mut *self.advice
             }
         };
-        if let Some(advice) = advice.as_mut().filter(|it| it.subject.as_os_str().is_empty()) {
+        if let Some(advice) = advice
+            && advice.subject.as_os_str().is_empty()
+        {
             advice.subject = path.into();
         }
         self
@@ -126,7 +128,7 @@ fn advise(finding: &mut Finding, description: Option<&Recognised>) {
     if finding.advice.is_some() {
         return;
     }
-    // A reader may find the directory of a log empty, of which its server can say more.
+    // If a reader finds the directory of a log empty, the server of that log may have a better finding.
     let missing = finding.file().and_then(|log| Owner::of(Observation::MissingLog(log))?.1.finding);
     let is_same = |own: &Finding| {
         (own.code, &own.place, own.facts.expected())

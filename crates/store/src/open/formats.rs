@@ -92,9 +92,10 @@ pub fn target_profile(
     options: &SinkOptions,
     target: &Path,
 ) -> Result<&'static Profile, StoreError> {
-    let driver = driver_of(format);
-    let profile = driver.profile(options).filter(|_| format.facts().can_write);
-    profile.ok_or_else(|| unwritable_error(format, target))
+    match profile(format, options) {
+        Some(profile) if format.facts().can_write => Ok(profile),
+        _ => Err(unwritable_error(format, target)),
+    }
 }
 
 /// Refuses a group that a target of `format` cannot hold, before anything is created.

@@ -1,5 +1,5 @@
 //! A server that is told to keep its log elsewhere ignores a log at the usual place. This module
-//! decides, for every command, what that means for the node.
+//! decides, for every command, whether that hidden log is harmless or must keep the server from starting.
 
 use std::path::Path;
 use std::sync::Arc;

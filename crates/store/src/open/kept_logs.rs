@@ -4,10 +4,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Format, OpenOptions, leftover};
+use crate::api::{Format, leftover};
 use crate::journal::{self, Status, resolved};
 use crate::open::logs_beside::Neighbours;
-use crate::open::{Found, OpenStore, recognise};
+use crate::open::{Found, OpenStore, alone, recognise};
 use crate::relation::Order;
 use crate::servers::{Recognised, has_usual_name};
 use crate::target::placeholder;
@@ -57,7 +57,10 @@ pub(crate) fn note_journaled_files(fs: &dyn Fs, description: &mut Recognised) {
             finding.remedy(),
             Some(Remedy::Rearrange(..) | Remedy::Rejoin(_) | Remedy::KeepOne)
         );
-        let Some(place) = finding.place.clone().filter(|_| is_stray && !is_ahead) else { continue };
+        if !is_stray || is_ahead {
+            continue;
+        }
+        let Some(place) = finding.place.clone() else { continue };
         let real = resolved(fs, &place.file);
         let changes = journal::concerning(fs, parent_of(&place.file)).unwrap_or_default();
         let mut applied = changes.iter().filter(|change| change.status == Status::Applied);
@@ -71,48 +74,63 @@ pub(crate) fn note_journaled_files(fs: &dyn Fs, description: &mut Recognised) {
 /// The logs beside `log` that were kept for a rollback, judging by their names and formats. This
 /// includes the file that an import keeps. No log is opened, so the server may be running.
 pub fn kept_beside(fs: &Arc<dyn Fs>, log: &Recognised) -> Vec<PathBuf> {
-    let imported = |path: &Path| {
-        let (name, _) = path.file_name()?.to_str()?.split_once(".imported")?;
-        let original = path.with_file_name(name);
-        // The other placeholders in the directory belong to other shards.
-        let moved_to = placeholder::read(fs.as_ref(), &original).ok().flatten();
-        let is_moved = moved_to.is_some_and(|it| it.file_name() == log.store.file_name());
-        (is_moved || original == log.store).then_some(Format::Redb)
-    };
-    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
-    let names = fs.list(parent_of(&log.store)).unwrap_or_default();
-    let paths = names.iter().filter_map(|it| Some(log.store.with_file_name(it.file_name()?)));
-    let is_kept = |path: &PathBuf| {
-        let mut formats = formats_by_name(fs.as_ref(), path, log);
-        formats.extend(imported(path));
-        !formats.is_empty()
-            && matches!(recognise(fs, path, &alone), Ok(Found::Store(it)) if formats.contains(&it.format) && it.store == *path)
-    };
-    paths.filter(is_kept).collect()
+    let mut kept = Vec::new();
+    for listed in fs.list(parent_of(&log.store)).unwrap_or_default() {
+        let Some(name) = listed.file_name() else { continue };
+        let path = log.store.with_file_name(name);
+        let mut formats = formats_by_name(fs.as_ref(), &path, log);
+        formats.extend(format_if_imported(fs.as_ref(), &path, &log.store));
+        if !formats.is_empty()
+            && let Ok(Found::Store(found)) = recognise(fs, &path, &alone())
+            && formats.contains(&found.format)
+            && found.store == path
+        {
+            kept.push(path);
+        }
+    }
+    kept
+}
+
+/// `Redb`, if `kept` is named like the file that the import of `log` keeps.
+fn format_if_imported(fs: &dyn Fs, kept: &Path, log: &Path) -> Option<Format> {
+    let (name, _) = kept.file_name()?.to_str()?.split_once(".imported")?;
+    let original = kept.with_file_name(name);
+    // The other placeholders in the directory belong to other shards.
+    let fastlog = placeholder::read(fs, &original).ok().flatten();
+    let leads_to_log = fastlog.is_some_and(|fastlog| fastlog.file_name() == log.file_name());
+    (leads_to_log || original == log).then_some(Format::Redb)
 }
 
 /// The kept log that `finding` is about, if the log in use continues it.
 pub fn kept_log(finding: &Finding) -> Option<&Path> {
     let is_note = (finding.code, finding.severity) == (Code::STRAY_FILES, Severity::Info);
     let is_unneeded = matches!(finding.remedy(), Some(Remedy::MoveAway(Obstacle::Unneeded, _)));
-    finding.file().filter(|_| is_note && is_unneeded)
+    if is_note && is_unneeded { finding.file() } else { None }
 }
 
 /// The formats in which a predecessor of the `opened` log is kept under the name `kept`.
 pub(super) fn formats_by_name(fs: &dyn Fs, kept: &Path, opened: &Recognised) -> Vec<Format> {
     let log = opened.store.as_path();
-    let own = opened.format;
     let Some(suffix) = kept.extension() else { return Vec::new() };
     let original = kept.with_extension("");
-    let was_log = |format: &Format| {
-        original == log
-            || (kept.parent() == log.parent() && has_usual_name(*format, &original))
-            || placeholder::read(fs, &original).is_ok_and(|moved| moved.is_some())
-    };
-    // A log that was compacted may have been converted since.
-    let named = SUFFIXES.into_iter().filter(|(_, it)| suffix == *it || suffix == "old");
-    let converted = named.map(|(format, _)| format).filter(|format| *format != own).filter(was_log);
-    let is_behind_link = || fs.canonicalize(log).ok() == fs.canonicalize(&original).ok();
-    let is_compacted = suffix == "old" && (original == log || is_behind_link());
-    converted.chain(is_compacted.then_some(own)).collect()
+    let mut formats = Vec::new();
+    for (format, own_suffix) in SUFFIXES {
+        // A log that was compacted, and so kept as `.old`, may have been converted since.
+        if format == opened.format || (suffix != own_suffix && suffix != "old") {
+            continue;
+        }
+        let was_log = original == log
+            || (kept.parent() == log.parent() && has_usual_name(format, &original))
+            || matches!(placeholder::read(fs, &original), Ok(Some(_)));
+        if was_log {
+            formats.push(format);
+        }
+    }
+    // A compaction keeps the format. The log may be a link to the file that was compacted.
+    if suffix == "old"
+        && (original == log || fs.canonicalize(log).ok() == fs.canonicalize(&original).ok())
+    {
+        formats.push(opened.format);
+    }
+    formats
 }

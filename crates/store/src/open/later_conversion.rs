@@ -1,23 +1,22 @@
 //! Notices that an application has gone on with the other log of a conversion.
 //!
 //! Of a redb log and its FastLog, raftlog chooses the redb log. But only the application knows which
-//! one it opens, so each of the two is compared with the other.
+//! one it opens, so each of the two is compared with the other: [`note_later_conversion`] starts from
+//! the redb log, and [`check_old_log`] from the FastLog.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{
-    Format, OpenOptions, OpeningWatch, Store, StoreError, leftover, place_of, unwatched,
-};
+use crate::api::{Format, OpeningWatch, Store, StoreError, leftover, place_of};
 use crate::formats::redb::described::ConfirmedLayout;
 use crate::open::app_files::{
     AppFiles, OldFile, StateMachineIn, Succession, continues_history, has_gained_entries,
     has_own_writes, has_run, is_same_place, is_source_of, states_of, usual_fastlog,
     was_never_converted,
 };
-use crate::open::procedures::retire_redb_file;
-use crate::open::{Found, Input, OpenStore, Opener, recognise};
+use crate::open::procedures::{find_log, retire_redb_file};
+use crate::open::{Found, Input, OpenStore, Opener, alone, open_alone, recognise};
 use crate::servers::original_of;
 use crate::target::placeholder::Placeholder;
 use raftlog_model::remedy::{Advice, Loss, Procedure, Remedy};
@@ -40,6 +39,18 @@ impl OldLogFinding {
     }
 }
 
+/// How a stray FastLog relates to the redb log that was opened.
+enum StrayLog {
+    /// It has no writes that the node needs.
+    Unneeded,
+    /// It has writes of its own, or it cannot be read.
+    MayBeAhead,
+    /// Each log has writes that the other lacks.
+    Diverged,
+    /// It has writes of its own, and the redb log has taken the place of its placeholder.
+    LostPlaceholder { has_redb_writes: bool },
+}
+
 /// Sets [`Recognised::later_log`](crate::servers::Recognised::later_log) if `opened` is a redb log, and a
 /// FastLog that was taken for its unused copy may be ahead of it.
 ///
@@ -53,9 +64,9 @@ pub(super) fn note_later_conversion(
     if description.format != Format::Redb || description.path == description.store {
         return Ok(());
     }
-    let options = &OpenOptions { alone: true, ..OpenOptions::default() };
+    let options = &alone();
     let log = description.store.as_path();
-    let mut put_back = None;
+    let mut conflict = None;
     for finding in &mut description.findings {
         let is_stray = (finding.code, finding.severity) == (Code::STRAY_FILES, Severity::Warning);
         let Some(place) = finding.place.clone() else { continue };
@@ -63,63 +74,81 @@ pub(super) fn note_later_conversion(
             continue;
         }
         // Release 0.4.0 rolled such a FastLog back to a redb file of the same name.
-        let is_named_so = *place.file == usual_fastlog(log);
+        let has_name_of_fastlog = *place.file == usual_fastlog(log);
         let found = match recognise(opener.fs, &place.file, options) {
-            Ok(Found::Store(found)) if found.format == Format::FastLog || is_named_so => {
+            Ok(Found::Store(found)) if found.format == Format::FastLog || has_name_of_fastlog => {
                 Found::Store(found)
             }
             _ => continue,
         };
         let other = Opener { options, ..opener }.open_found(&place.file, found, watch);
-        let other = match other.map_err(StoreError::from) {
+        let stray = match other.map_err(StoreError::from) {
+            Ok(other) => judge_stray_log(opener.fs.as_ref(), log, store.as_ref(), &other),
             Err(StoreError::Stopped) => return Err(StoreError::Stopped),
             // A log that is locked or cannot be opened may be ahead too.
-            other => other.ok(),
+            Err(_) => StrayLog::MayBeAhead,
         };
-        let mut remedy = find_log();
-        if let Some(other) = other {
-            let fs = opener.fs.as_ref();
-            // The FastLog may also be that of another shard.
-            let files = Input::from(&other).app_files(fs).filter(|files| {
-                files.old_log.as_ref().is_some_and(|old_log| is_same_place(fs, old_log, log))
-            });
-            let succession =
-                files.as_ref().and_then(|_| Succession::of(store.as_ref(), other.store.as_ref()));
-            // A log in the place of a placeholder need not descend from the one that was converted.
-            let has_replaced_placeholder = files.as_ref().is_some_and(had_placeholder);
-            // A conversion in place keeps the newer of two votes.
-            let has_entries =
-                || !matches!(has_gained_entries(store.as_ref(), other.store.as_ref()), Ok(false));
-            match succession {
-                Some(Succession::Diverged) if has_replaced_placeholder || has_entries() => {
-                    let finding = divergence(log, &place.file);
-                    put_back = Some(OldLogFinding { finding, prevents_start: true });
-                    remedy = choose_log();
-                }
-                Some(Succession::FastLogIsOutdated) if !has_replaced_placeholder => continue,
-                _ if !has_own_writes(other.store.as_ref(), store.as_ref()) => continue,
-                _ if has_replaced_placeholder => {
-                    let may_lose_writes = has_own_writes(store.as_ref(), other.store.as_ref());
-                    remedy = if may_lose_writes { choose_log() } else { keep_fastlog(log) };
-                    let finding =
-                        replaced_placeholder(log, &place.file).with_remedy(remedy.clone());
-                    put_back
-                        .get_or_insert(OldLogFinding { finding, prevents_start: may_lose_writes });
-                }
-                _ => {}
+        let remedy = match stray {
+            StrayLog::Unneeded => continue,
+            StrayLog::MayBeAhead => find_log(
+                "Find out which log the application opens, and specify that log by its path",
+            ),
+            StrayLog::Diverged => {
+                let finding = divergence(log, &place.file);
+                conflict = Some(OldLogFinding { finding, prevents_start: true });
+                choose_log()
             }
-        }
+            StrayLog::LostPlaceholder { has_redb_writes } => {
+                let remedy = if has_redb_writes { choose_log() } else { keep_fastlog(log) };
+                let finding = replaced_placeholder(log, &place.file).with_remedy(remedy.clone());
+                conflict.get_or_insert(OldLogFinding { finding, prevents_start: has_redb_writes });
+                remedy
+            }
+        };
         let explanation = format!("a log that may have later writes than {}", log.display());
         *finding = leftover(&place.file, place.len_bytes, &explanation).with_remedy(remedy);
         description.later_log = Some(place.file.to_path_buf());
     }
-    if let Some(OldLogFinding { finding, prevents_start }) = put_back {
+    if let Some(OldLogFinding { finding, prevents_start }) = conflict {
         if prevents_start {
             description.divergence = Some(finding.clone());
         }
         description.findings.push(finding);
     }
     Ok(())
+}
+
+/// Compares `other` with the `redb` log at the path `log`.
+fn judge_stray_log(fs: &dyn Fs, log: &Path, redb: &dyn Store, other: &OpenStore) -> StrayLog {
+    let fastlog = other.store.as_ref();
+    let mut has_lost_placeholder = false;
+    // The FastLog may also be that of another shard.
+    if let Some(files) = Input::from(other).app_files(fs)
+        && let Some(old_log) = &files.old_log
+        && is_same_place(fs, old_log, log)
+    {
+        // A log in the place of a placeholder need not descend from the log that was converted.
+        has_lost_placeholder = had_placeholder(&files);
+        match Succession::of(redb, fastlog) {
+            // Without a placeholder, a newer vote alone is harmless: a conversion in place keeps it.
+            Some(Succession::Diverged)
+                if has_lost_placeholder || has_gained_entries(redb, fastlog).unwrap_or(true) =>
+            {
+                return StrayLog::Diverged;
+            }
+            Some(Succession::FastLogIsOutdated) if !has_lost_placeholder => {
+                return StrayLog::Unneeded;
+            }
+            _ => {}
+        }
+    }
+    if !has_own_writes(fastlog, redb) {
+        StrayLog::Unneeded
+    } else if has_lost_placeholder {
+        StrayLog::LostPlaceholder { has_redb_writes: has_own_writes(redb, fastlog) }
+    } else {
+        StrayLog::MayBeAhead
+    }
 }
 
 /// What is wrong at the path of the log that the FastLog `opened` has replaced. `None` for other formats.
@@ -156,9 +185,7 @@ pub fn check_old_log(
             note => unused = note,
         }
     }
-    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
-    let options = ConfirmedLayout::added_to(ConfirmedLayout::of(fastlog, None).as_ref(), &alone);
-    let old = OpenStore::open(fs, clock, old_log, &options, &mut unwatched).ok()?;
+    let old = open_alone(fs, clock, old_log, ConfirmedLayout::of(fastlog, None).as_ref())?;
     if old.description.format != Format::Redb {
         return None;
     }
@@ -238,9 +265,8 @@ pub fn outdated_conversion(
     file: &Path,
 ) -> Option<PathBuf> {
     let log = opened.description.store.as_path();
-    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
     let is_outdated = |path: &Path| {
-        let other = OpenStore::open(fs, clock, path, &alone, &mut unwatched).ok()?;
+        let other = open_alone(fs, clock, path, None)?;
         let files = Input::from(&other).app_files(fs.as_ref())?;
         let is_from_log = is_same_place(fs.as_ref(), files.old_log.as_deref()?, log)
             && is_same_place(fs.as_ref(), files.own_split_state()?, file);
@@ -314,17 +340,12 @@ fn outdated(old: &OpenStore, path: &Path, fastlog: &dyn Store) -> Finding {
         .with_remedy(Remedy::from(Procedure::sentence("convert-again", loss, &step)))
 }
 
-fn find_log() -> Remedy {
-    let step = "Find out which log the application opens, and specify that log by its path";
-    Remedy::from(Procedure::sentence("find-log", Loss::Nothing, step))
-}
-
 fn keep_fastlog(old_log: &Path) -> Remedy {
     let step = format!(
         "Move {} out of the directory, and start only the FastLog build of the application",
         old_log.display()
     );
-    Remedy::from(Procedure::sentence("find-log", Loss::Nothing, &step))
+    find_log(&step)
 }
 
 fn choose_log() -> Remedy {

@@ -21,7 +21,7 @@ use raftlog_vfs::{Fs, Metadata, OpenMode, VfsFile};
 const BLOCK_BYTES: usize = 256 << 10;
 /// How much is read at once at the end of a log.
 const TAIL_BYTES: usize = 32 << 10;
-/// Up to this size, a file of no known format is read whole at the instant.
+/// Up to this size, [`FileCopy::follow`] reads a file of no known format whole.
 const SMALL_BYTES: usize = 8 << 10;
 /// A write always changes a modification time that is older than this, on any file system.
 const REST: Duration = Duration::from_secs(3);
@@ -146,7 +146,8 @@ impl FileCopy {
         }
     }
 
-    /// Copies the head and what else keeps changing. False if the server was in the middle of it.
+    /// Copies the head and the other parts that keep changing. Returns `false` if the server was in the
+    /// middle of writing them.
     pub fn follow(&mut self) -> io::Result<bool> {
         let head_bytes = self.head_bytes();
         let Some(source) = self.source.as_deref() else { return Ok(true) };
@@ -184,7 +185,11 @@ impl FileCopy {
     /// not, prepares the next one.
     pub fn prove(&mut self, progress: &mut Progress<'_>) -> io::Result<bool> {
         let from = self.head_bytes() as u64;
-        let Some(source) = self.source.as_deref().filter(|_| !self.shares) else { return Ok(true) };
+        let Some(source) = self.source.as_deref() else { return Ok(true) };
+        // A reflink is taken at one instant, so it needs no proof.
+        if self.shares {
+            return Ok(true);
+        }
         let files = Pair { source, copy: self.copy.as_ref() };
         if let Some(Writing::Tree(tree, _)) = &mut self.writing {
             let is_proven = tree.prove(files)?;
@@ -221,14 +226,16 @@ impl FileCopy {
 
 /// Refuses a copy that would nearly fill its disk, which may be the server's.
 pub fn check_room(source: &dyn VfsFile, room: Option<u64>) -> io::Result<()> {
-    let (mut at, mut bytes) = (0, 0);
+    let mut at = 0;
+    let mut bytes = 0;
     while let Some(stored) = source.stored_from(at)? {
-        (at, bytes) = (stored.end, bytes + (stored.end - stored.start));
+        at = stored.end;
+        bytes += stored.end - stored.start;
     }
-    match room.is_some_and(|room| bytes > room - room / 10) {
-        true => Err(io::ErrorKind::StorageFull.into()),
-        false => Ok(()),
+    if room.is_some_and(|room| bytes > room - room / 10) {
+        return Err(io::ErrorKind::StorageFull.into());
     }
+    Ok(())
 }
 
 /// Whether nothing was written to a file for a while.
@@ -287,16 +294,19 @@ fn first_difference(
         at += len as u64;
         progress(0)?;
     }
-    let sizes = [source.size()?, copy.size()?];
-    Ok(sizes.into_iter().min().filter(|_| sizes[0] != sizes[1]))
+    let source_bytes = source.size()?;
+    let copy_bytes = copy.size()?;
+    Ok((source_bytes != copy_bytes).then_some(source_bytes.min(copy_bytes)))
 }
 
 /// Copies from `frontier` on until it has passed the server, and moves `frontier` to the last change.
 /// Returns what it has read.
 fn follow_tail(Pair { source, copy }: Pair<'_>, frontier: &mut u64) -> io::Result<Range<u64>> {
-    let (start, mut at) = (*frontier, *frontier);
+    let start = *frontier;
+    let mut at = start;
     loop {
-        let (block, known) = (read(source, at, TAIL_BYTES)?, read(copy, at, TAIL_BYTES)?);
+        let block = read(source, at, TAIL_BYTES)?;
+        let known = read(copy, at, TAIL_BYTES)?;
         if block != known {
             copy.write_at(at, &block)?;
         }

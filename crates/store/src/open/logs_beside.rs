@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::api::{OpenOptions, OpeningStep, OpeningWatch, StoreError};
 use crate::formats::redb::described::ConfirmedLayout;
 use crate::open::newer_log::NewerLogs;
-use crate::open::{OpenStore, Opener, kept_logs};
+use crate::open::{OpenStore, Opener, alone, kept_logs};
 use crate::relation::{Relation, Side};
 use raftlog_model::{Code, GroupId, Severity};
 
@@ -32,7 +32,7 @@ impl Neighbours<'_> {
     }
 }
 
-/// Rewords the warning about each leftover whose relation to the `opened` log says more.
+/// Rewords the warning about each leftover that is a predecessor of the `opened` log, or newer than it.
 ///
 /// # Errors
 /// `Stopped`.
@@ -99,7 +99,7 @@ fn open_beside(
 ) -> Result<Option<OpenStore>, StoreError> {
     let layout = ConfirmedLayout::of(opened.store.as_ref(), None);
     let redb = ConfirmedLayout::added_to(layout.as_ref(), opener.options).redb;
-    let options = OpenOptions { alone: true, redb, ..OpenOptions::default() };
+    let options = OpenOptions { redb, ..alone() };
     match OpenStore::open(opener.fs, opener.clock, path, &options, watch) {
         Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
             Err(StoreError::Stopped)

@@ -5,13 +5,12 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Format, OpenOptions, Store, place_of, unwatched};
+use crate::api::{Format, Store, place_of};
 use crate::formats::embedded::is_new_group;
 use crate::formats::fastlog::ANCHOR_FILE;
-use crate::formats::redb::described::ConfirmedLayout;
 use crate::journal::{self, GroupEnd, Status};
-use crate::open::OpenStore;
 use crate::open::app_files::{has_lost_records, is_same_place};
+use crate::open::{OpenStore, open_alone};
 use crate::target::imported::export_number;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity};
@@ -41,23 +40,20 @@ pub fn check_missing_fastlog(
         return None;
     }
     let store = opened.store.as_ref();
-    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
     let fastlog = parent_of(&anchor.path);
-    let exported = newest_export(fs.as_ref(), fastlog)
-        .and_then(|path| OpenStore::open(fs, clock, &path, &alone, &mut unwatched).ok());
+    let exported =
+        newest_export(fs.as_ref(), fastlog).and_then(|path| open_alone(fs, clock, &path, None));
     let (group, state, end) = journal.ends.iter().flatten().find_map(|end| {
         let group = end.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
         let state = store.state(&group).ok()?;
         let is_explained =
-            exported.as_ref().is_some_and(|it| has_removed(it.store.as_ref(), &group));
+            exported.as_ref().is_some_and(|export| has_removed(export.store.as_ref(), &group));
         (ends_before(&state, end) && !is_explained).then_some((group, state, end))
     })?;
 
     // After a rollback by hand, a snapshot or a later leader may have shortened a healthy log.
-    let options = ConfirmedLayout::added_to(journal.redb_layout.as_ref(), &alone);
-    let kept = replaced.outgoing.as_deref();
-    let kept =
-        kept.and_then(|kept| OpenStore::open(fs, clock, kept, &options, &mut unwatched).ok());
+    let layout = journal.redb_layout.as_ref();
+    let kept = replaced.outgoing.as_deref().and_then(|kept| open_alone(fs, clock, kept, layout));
     let earlier = kept.and_then(|kept| kept.store.state(&group).ok());
     let is_certain = earlier.is_some_and(|earlier| has_lost_records(&state, &earlier));
     let severity = if is_certain { Severity::Warning } else { Severity::Info };
@@ -68,9 +64,11 @@ pub fn check_missing_fastlog(
 fn newest_export(fs: &dyn Fs, fastlog: &Path) -> Option<PathBuf> {
     let name = fastlog.file_name()?.to_string_lossy();
     let mut beside = fs.list(parent_of(fastlog)).ok()?;
-    beside.retain(|it| it.file_name().is_some_and(|it| it.to_string_lossy().starts_with(&*name)));
-    beside.retain(|it| export_number(it).is_some());
-    beside.into_iter().max_by_key(|it| export_number(it))
+    beside.retain(|path| {
+        let other_name = path.file_name().unwrap_or_default().to_string_lossy();
+        other_name.starts_with(&*name) && export_number(path).is_some()
+    });
+    beside.into_iter().max_by_key(|path| export_number(path))
 }
 
 /// Whether the application has removed `group` from the `fastlog`. It may have created the group again.

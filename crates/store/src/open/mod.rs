@@ -1,4 +1,14 @@
-//! Opens a store of any format. The format's driver does the work.
+//! Opens a store of any format, in these steps:
+//!
+//! 1. `detect` finds the store at the path, or reports that the log is missing or has moved.
+//! 2. The format's driver opens the store.
+//! 3. Unless the store is opened alone, the rest of its node is examined: which server the entries show,
+//!    the snapshots, the files that a FastLog records (`app_files`), and whether a leftover log is a kept
+//!    predecessor or newer than this log (`logs_beside`).
+//! 4. The warnings about stray files are corrected for the files that a journal keeps (`kept_logs`), and
+//!    for a FastLog that may be ahead of the opened redb log (`later_conversion`).
+//!
+//! A damaged store is salvaged in step 2. Only its server and its snapshots are examined then.
 
 #[doc(hidden)]
 pub mod app_files;
@@ -15,7 +25,6 @@ mod later_conversion;
 pub mod live;
 mod logs_beside;
 mod missing_fastlog;
-
 mod newer_log;
 mod procedures;
 
@@ -35,7 +44,6 @@ use crate::formats::redb::described::ConfirmedLayout;
 use crate::journal;
 use crate::open::kept_logs::note_journaled_files;
 use crate::open::later_conversion::note_later_conversion;
-
 use crate::open::logs_beside::judge_leftovers;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
@@ -380,9 +388,13 @@ impl Opener<'_> {
             }
             Some(_) | None => Ok(None),
         };
-        let database =
-            found.ownership.as_ref().and_then(|ownership| ownership.server.files.state_database);
-        let database = if options.alone { None } else { found.data_dir.as_ref().zip(database) };
+        let mut state_database = None;
+        if !options.alone
+            && let Some(dir) = &found.data_dir
+            && let Some(ownership) = &found.ownership
+        {
+            state_database = ownership.server.files.state_database.map(|name| dir.join(name));
+        }
         let stable_file = found.stable_file();
         let mut opening = Opening {
             fs,
@@ -397,16 +409,41 @@ impl Opener<'_> {
             findings: &mut description.findings,
             evidence: &mut description.evidence,
             node: None,
-            state_database: database.map(|(dir, name)| dir.join(name)),
+            state_database,
             stable_file: stable_file.filter(|path| !options.alone && fs.metadata(path).is_ok()),
             snapshot_index: &snapshot_index,
         };
         let opened = open(&mut opening)?;
-        if let (Some(ownership), Some(node)) = (&mut description.ownership, opening.node) {
+        if let Some(node) = opening.node
+            && let Some(ownership) = &mut description.ownership
+        {
             ownership.node = Some(node);
         }
         Ok(opened)
     }
+}
+
+/// The only element of `items`. `None` if there are none or several.
+fn only<T>(items: impl IntoIterator<Item = T>) -> Option<T> {
+    let mut items = items.into_iter();
+    let first = items.next()?;
+    items.next().is_none().then_some(first)
+}
+
+/// The options for a log whose node is ignored.
+fn alone() -> OpenOptions {
+    OpenOptions { alone: true, ..OpenOptions::default() }
+}
+
+/// Opens the log at `path` for a comparison, ignoring its node. `None` if it cannot be opened.
+fn open_alone(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    layout: Option<&ConfirmedLayout>,
+) -> Option<OpenStore> {
+    let options = ConfirmedLayout::added_to(layout, &alone());
+    OpenStore::open(fs, clock, path, &options, &mut unwatched).ok()
 }
 
 /// Adds what the opened log says about its server, and what keeps that server from starting.

@@ -65,7 +65,8 @@ impl<'o> NewerLogs<'o> {
         let fits = |place: &Path| has_usual_name(logs.leftover.description.format, place);
         let can_swap = keeps_vote && fits(path);
         // After a change of format, the newer log belongs under another name than the opened one.
-        let can_go_back = keeps_vote && !can_swap && original_of(other).is_some_and(|it| fits(&it));
+        let can_go_back =
+            keeps_vote && !can_swap && original_of(other).as_deref().is_some_and(fits);
         let mut remedy = Remedy::Rejoin(Rejoin::default());
         if can_swap {
             let changes = vec![
@@ -75,7 +76,7 @@ impl<'o> NewerLogs<'o> {
             remedy = Remedy::Rearrange(Disorder::Newer(other.into()), changes);
             self.swaps.push((end.last.term, end.last.index, at));
         }
-        *finding = comparison((path, own), (other, end))
+        *finding = comparison(path, own.last, other, end.last)
             .with_precaution(can_go_back.then_some(Precaution::GoBackFirst))
             .at(place.clone())
             .with_remedy(remedy);
@@ -90,7 +91,7 @@ impl<'o> NewerLogs<'o> {
     pub fn keep_newest_swap(mut self, findings: &mut [Finding]) {
         self.swaps.sort();
         for (.., at) in self.swaps.into_iter().rev().skip(1) {
-            if let Some(advice) = findings.get_mut(at).and_then(|it| it.advice.as_mut()) {
+            if let Some(advice) = findings.get_mut(at).and_then(|finding| finding.advice.as_mut()) {
                 advice.remedy = Remedy::KeepOne;
             }
         }
@@ -120,7 +121,7 @@ impl LogEnd {
         Some(LogEnd { last, term })
     }
 
-    /// Whether `other` is ahead of this log in nothing.
+    /// Whether this log is at least as far as `other`, in both its term and its last entry.
     fn reaches(self, other: LogEnd) -> bool {
         self.term >= other.term && (self.last == other.last || self.is_after(other))
     }
@@ -135,14 +136,16 @@ impl LogEnd {
 }
 
 /// Compares the two logs. `path` is the one that the server opens.
-fn comparison((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd)) -> Finding {
-    let (log, other, LogId { index, term }) = (path.display(), newer.display(), newer_end.last);
+fn comparison(path: &Path, last: LogId, newer: &Path, newer_last: LogId) -> Finding {
+    let log = path.display();
+    let other = newer.display();
+    let LogId { index, term } = newer_last;
     let found = format!(
         "{other}: a newer log than the one that the server opens.\nIt ends with entry {index} of term \
          {term}, but {log} "
     );
     let finding = Finding::note(Code::STRAY_FILES, found).as_severity(Severity::Warning);
-    match own.last {
+    match last {
         LogId { index: LogIndex(0), .. } => finding
             .and("is empty: the server created an empty log, or was given an older copy")
             .with_precaution(Precaution::StayStopped { server: "it", harm: "" }),

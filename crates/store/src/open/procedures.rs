@@ -22,3 +22,8 @@ pub(super) fn retire_redb_file(old_log: &Path, needs_file: bool) -> Remedy {
     let procedure = Procedure::new(RETIRE_REDB_FILE, Loss::Nothing);
     procedure.step("keep the FastLog, and retire the redb file", command).into()
 }
+
+/// Asks the operator, in the words of `step`, to establish which log the node uses.
+pub(super) fn find_log(step: &str) -> Remedy {
+    Procedure::sentence("find-log", Loss::Nothing, step).into()
+}

@@ -1,10 +1,21 @@
 //! Keeps a copy from passing for the log. A file that has lost its beginning has no format, so the
 //! search finds only what lies around it.
+//!
+//! 1. If every log that was found is named like a copy of one file without a format, that file is the
+//!    destroyed log, and detection fails ([`destroyed_original`]).
+//! 2. If no log was found, a single redb file in which entries remain is the log ([`headless_redb`]).
+//! 3. If a log was chosen, but nothing proves that the node uses it, each destroyed file that may have
+//!    been the real log gets a finding ([`doubts`]).
 
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::is_named_like_log;
+use super::missing::missing_log_fault;
+use super::procedures::search_as_redb;
+use super::redb_files::is_copy_beside;
+use super::walk::{Candidate, OtherFile};
 use crate::api::{Format, leftover};
 use crate::formats::embedded::StoreKind;
 use crate::formats::fastlog::ANCHOR_FILE;
@@ -12,14 +23,11 @@ use crate::formats::format_of_remains;
 use crate::io::files::has_bytes_at;
 use crate::node_files::copy_folders;
 use crate::open::app_files::{app_files_at, is_same_place};
-use crate::open::detect::is_named_like_log;
-use crate::open::detect::missing::missing_log_fault;
-use crate::open::detect::procedures::search_as_redb;
-use crate::open::detect::redb_files::is_copy_beside;
-use crate::open::detect::walk::{Candidate, OtherFile};
+use crate::open::only;
+use crate::open::procedures::find_log;
 use crate::servers::set_aside::{has_word_for_copy, original_of};
 use crate::servers::{data_dir, usual_format_at};
-use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
+use raftlog_model::remedy::{Precaution, Remedy};
 use raftlog_model::{Finding, Severity};
 use raftlog_vfs::Fs;
 
@@ -34,9 +42,9 @@ pub(super) fn destroyed_original(
     others: &[OtherFile],
 ) -> Option<Finding> {
     let first = logs.first()?;
-    let is_original =
-        |file: &&OtherFile| logs.iter().all(|log| is_copy_of(fs.as_ref(), dir, log, file));
-    let original = others.iter().find(is_original)?;
+    let original = others
+        .iter()
+        .find(|file| logs.iter().all(|log| is_copy_of(fs.as_ref(), dir, log, file)))?;
     let copy = format!(
         ".\nraftlog found {}, an earlier copy, and reads it only if you specify its path. For a \
          single-node cluster that copy counts as a backup",
@@ -51,29 +59,29 @@ pub(super) fn destroyed_original(
 }
 
 /// The only one of `others` that is a redb log without its beginning.
-pub(super) fn headless_redb<'o>(fs: &Arc<dyn Fs>, others: &'o [OtherFile]) -> Option<&'o Path> {
-    let is_log = |path: &&Path| {
+pub(super) fn headless_redb(fs: &Arc<dyn Fs>, others: &[OtherFile]) -> Option<PathBuf> {
+    let logs = others.iter().map(|file| &file.path).filter(|path| {
         usual_format_at(path) == Format::Redb && format_of_remains(fs, path) == Some(Format::Redb)
-    };
-    let mut logs = others.iter().map(|file| file.path.as_path()).filter(is_log);
-    let first = logs.next()?;
-    logs.next().is_none().then_some(first)
+    });
+    only(logs).cloned()
 }
 
+/// Whether the path of `log` suggests that it is a copy of `file`, which has no format.
 fn is_copy_of(fs: &dyn Fs, dir: &Path, log: &Path, file: &OtherFile) -> bool {
     let path = &file.path;
-    // A program may have gone on with the conversion `NAME.fastlog`.
+    // A name such as `raft.db.bak` is enough. The weaker signs below also need `file` to look like a
+    // former database.
+    if original_of(log).as_ref() == Some(path) {
+        return true;
+    }
+    // `NAME.fastlog` is a conversion, with which the program may have continued.
     let is_named_after = is_copy_beside(path, log, &['.', '-', '_'])
         && log.extension().is_none_or(|ending| ending != "fastlog");
     let is_alike = log.extension() == path.extension() || log.file_stem() == path.file_stem();
     let is_called_copy = is_alike && has_word_for_copy(dir, log) && !has_word_for_copy(dir, path);
-    let is_in_copy =
-        || copy_folders(&[path, log], |_, _, _| true).iter().any(|folder| log.starts_with(folder));
-    original_of(log).as_ref() == Some(path)
-        || (is_named_after
-            || is_called_copy
-            || (path.extension() == Some("redb".as_ref()) && is_in_copy()))
-            && was_database(fs, file)
+    let is_in_copy_folder = path.extension() == Some("redb".as_ref())
+        && copy_folders(&[path, log], |_, _, _| true).iter().any(|folder| log.starts_with(folder));
+    (is_named_after || is_called_copy || is_in_copy_folder) && was_database(fs, file)
 }
 
 /// Whether a file of no format is named like a database that may hold a log.
@@ -97,8 +105,8 @@ fn wiped_log<'f>(fs: &dyn Fs, file: &'f OtherFile) -> Option<&'f Path> {
     if path.ends_with(ANCHOR_FILE) {
         return path.parent();
     }
-    let is_named_so = path.extension().is_some_and(|it| it == "redb") || is_named_like_log(path);
-    (is_named_so && is_wiped(fs, file)).then_some(path)
+    let has_name_of_log = path.extension() == Some("redb".as_ref()) || is_named_like_log(path);
+    (has_name_of_log && is_wiped(fs, file)).then_some(path)
 }
 
 /// The redb file that the FastLog `log` records as its state machine, whose damage is reported as such.
@@ -107,52 +115,51 @@ fn recorded_state(fs: &Arc<dyn Fs>, dir: &Path, log: &Candidate) -> Option<PathB
         return None;
     }
     let state = app_files_at(fs, &log.path, dir)?.state?;
-    state.path.filter(|_| state.is_certain && state.kind == Some(StoreKind::Redb))
+    if state.is_certain && state.kind == Some(StoreKind::Redb) { state.path } else { None }
 }
 
-/// What speaks against `log` being the one in use, if no known server says where that is.
+/// The findings that cast doubt on `log` being the log in use: destroyed files that may have been the
+/// log, and a name like that of a renamed copy. There are none for a log at a server's place.
 pub(super) fn doubts(
     shared: &Arc<dyn Fs>,
     dir: &Path,
     log: &Candidate,
     others: &[OtherFile],
 ) -> Vec<Finding> {
-    if log.path == dir || log.has_usual_name() && log.data_dir().is_some() {
-        return Vec::new();
+    let mut findings = Vec::new();
+    if log.path == dir || log.is_at_servers_place() {
+        return findings;
     }
-    let (fs, shown) = (shared.as_ref(), log.path.display());
-    // A log beside its conversion has another ending, so its remaining entries must show what it was.
-    let is_like_log = |path: &Path| {
-        path.extension() == log.path.extension() || format_of_remains(shared, path).is_some()
-    };
+    let fs = shared.as_ref();
+    let shown = log.path.display();
+    let step = "Before the application starts, find out which log it opens, and verify that log \
+        by its path";
     // Reading the record takes a pass over the log.
     let state = LazyCell::new(|| recorded_state(shared, dir, log));
-    let destroyed = others.iter().filter_map(|file| {
-        if has_word_for_copy(dir, &file.path) {
-            return None;
-        }
-        let has_remains = was_database(fs, file) && is_like_log(&file.path);
-        let path = if has_remains { &file.path } else { wiped_log(fs, file)? };
+    for file in others.iter().filter(|file| !has_word_for_copy(dir, &file.path)) {
+        // A log beside its conversion has another ending, so its remaining entries must show what it was.
+        let was_log = was_database(fs, file)
+            && (file.path.extension() == log.path.extension()
+                || format_of_remains(shared, &file.path).is_some());
+        let destroyed = if was_log { Some(&*file.path) } else { wiped_log(fs, file) };
+        let Some(path) = destroyed else { continue };
         if state.as_ref().is_some_and(|state| is_same_place(fs, state, path)) {
-            return None;
+            continue;
         }
         let found =
             format!("empty or unreadable, and it may have been the log rather than {shown}");
         // A server would start on an empty log, and forget its vote.
         let is_at_servers_place = data_dir(Format::BoltDb, path).is_some();
         let severity = if is_at_servers_place { Severity::Error } else { Severity::Warning };
-        Some(leftover(path, file.size_bytes, &found).as_severity(severity))
-    });
-    let replaced = original_of(&log.path).map(|original| {
+        findings.push(leftover(path, file.size_bytes, &found).as_severity(severity));
+    }
+    if let Some(original) = original_of(&log.path) {
         let found =
             format!("there is no log at this path, and {shown} is named like a renamed copy");
         // A directory without that name may be just a place for copies.
         let is_there = fs.symlink_metadata(&original).is_ok();
         let severity = if is_there { Severity::Error } else { Severity::Warning };
-        leftover(&original, 0, &found).as_severity(severity)
-    });
-    let text = "Before the application starts, find out which log it opens, and verify that log \
-        by its path";
-    let remedy = Remedy::from(Procedure::sentence("find-log", Loss::Nothing, text));
-    destroyed.chain(replaced).map(|finding| finding.with_remedy(remedy.clone())).collect()
+        findings.push(leftover(&original, 0, &found).as_severity(severity));
+    }
+    findings.into_iter().map(|finding| finding.with_remedy(find_log(step))).collect()
 }

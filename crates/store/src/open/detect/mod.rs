@@ -3,16 +3,53 @@
 //! File names are only used to decide which of several stores a server would open, which server
 //! owns a directory, and whether an empty file should have been a log.
 //!
-//! `directory` finds the log in a directory. `expected` decides whether a log is missing, `missing`
-//! explains why, and `neighbours` reports other files and logs next to a store. `moved` follows a log from redb to
-//! FastLog. `destroyed` prevents a copy from being mistaken for the log.
+//! # Terms
+//! - A *candidate* is a store that the search of a directory has found (`walk`).
+//! - A *usual name* is a name under which a known server opens its log, such as `raft.db`. A *server's
+//!   place* is the whole path at which it does so, such as `DATA/raft/raft.db`.
+//! - An *empty place* is a path where the surrounding names suggest a log, but where no candidate is.
+//! - A *placeholder* takes the name of a redb log that has moved to FastLog, and records the new path.
+//! - A log is opened *alone* if the other files of its node are ignored.
+//!
+//! # Order
+//! 1. Refuse a node with an interrupted change, or with a log that `--wal-dir` wrongly hides.
+//! 2. If an interrupted import has not yet renamed its FastLog to the path, use the waiting copy.
+//! 3. Recognise a file by its content. Search a directory, in the steps that `directory` lists.
+//! 4. Describe the store: its server, its data directory, and the logs beside it (`neighbours`).
+//!
+//! # When a log is missing
+//! A missing log is damage, whereas a directory without any sign of a log is only "not found". Detection
+//! fails with a missing log in these cases, and `missing` words the finding for all but the first:
+//!
+//! - A placeholder leads to no FastLog, and the FastLog was not just moved (`moved`).
+//! - No readable log is found, but there is a database that a server never has without its log, or
+//!   that only holds the state of a known server whose log is lost (`expected`).
+//! - Every log that is found is a copy of a file whose format is destroyed (`destroyed`).
+//! - No log is found, and there is evidence that an empty place once had one (`expected`), or an empty
+//!   file is at a server's place, or one redb file has lost its beginning. `no_log` has the exceptions.
+//! - The operator names an empty file that has a usual name.
+//!
+//! If a second server shares the directory and only its log is missing, the other log is opened with a
+//! warning. In a live copy no place counts as empty, because the server may just be creating its log.
+//!
+//! # When a log has moved
+//! - From redb to FastLog: the placeholder says where to, and `moved` follows it, even if the FastLog was
+//!   renamed since. `old_logs` sets aside what such a move leaves behind.
+//! - Within a server's data directory: a log is found, but the server's place is empty. The log is then
+//!   opened with a finding that says whether it can be moved back (`misplaced`).
 
+mod choose;
+mod compressed;
+mod copy_folders;
 mod destroyed;
 mod directory;
 mod expected;
+mod misplaced;
 mod missing;
 mod moved;
 mod neighbours;
+mod no_log;
+mod old_logs;
 mod procedures;
 mod redb_files;
 mod second_names;
@@ -23,22 +60,22 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{Format, OpenOptions, StoreError, StoreFile, io_error};
+use crate::api::{Format, OpenOptions, StoreError, io_error, leftover};
 use crate::formats::redb::described::ConfirmedLayout;
 use crate::journal::{self, Recorded};
-use crate::open::OpenError;
-use crate::open::detect::directory::detect_directory;
-use crate::open::detect::missing::{compressed_part_faults, missing_log_fault};
-use crate::open::detect::neighbours::{faults_for_interrupted_runs, other_logs_beside};
-use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::open::hidden_log::covered_log;
-use crate::open::interrupted_import;
+use crate::open::{OpenError, interrupted_import};
 use crate::servers::content::{Content, content};
 use crate::servers::{Recognised, Site, has_usual_name, path_with_data_dir};
 use crate::target::wal_placeholder;
+use compressed::compressed_part_faults;
+use directory::detect_directory;
+use missing::missing_log_fault;
+use neighbours::{faults_for_interrupted_runs, other_logs_beside};
 use raftlog_model::Finding;
 use raftlog_model::remedy::{Remedy, RepairEffect};
 use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
+use walk::{Candidate, directory_store, file_candidate};
 
 pub use crate::api::NO_SUCH_PATH;
 pub use crate::io::packing::Packing;
@@ -46,12 +83,6 @@ pub use crate::io::packing::Packing;
 pub use expected::has_names_of_node;
 #[doc(hidden)]
 pub use stable_file::stable_file;
-
-/// The message for renamed etcd segments.
-pub(crate) const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
-                           name after its arrow";
-/// The message for renamed etcd segments when raftlog cannot reconstruct their original names.
-pub(crate) const NAMES_LOST: &str = "these are etcd WAL segments whose original names are lost";
 
 /// What was recognised at a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,7 +107,7 @@ pub fn recognise(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result
         && store.store == path
         && !options.alone
     {
-        moved::note_stale_logs(fs, store);
+        old_logs::note_stale_logs(fs, store);
     }
     Ok(found)
 }
@@ -108,10 +139,7 @@ fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, O
     };
     match metadata.kind {
         FileKind::File => detect_file(fs, path, metadata.size_bytes, options),
-        FileKind::Dir => {
-            let store = detect_directory(fs, path, options)?;
-            Ok(Found::Store(Box::new(store)))
-        }
+        FileKind::Dir => Ok(Found::Store(Box::new(detect_directory(fs, path, options)?))),
         FileKind::Link | FileKind::Other => {
             Err(not_found(path, "neither a file nor a directory", Vec::new()))
         }
@@ -133,51 +161,56 @@ fn not_found(path: &Path, reason: &str, seen: Vec<String>) -> OpenError {
 
 /// Recognises the file at `path`.
 fn detect_file(
-    fs: &Arc<dyn Fs>,
+    shared: &Arc<dyn Fs>,
     path: &Path,
     size_bytes: u64,
     options: &OpenOptions,
 ) -> Result<Found, OpenError> {
-    let found = content(fs.as_ref(), path)?;
+    let fs = shared.as_ref();
+    let found = content(fs, path)?;
     if size_bytes == 0 {
         if is_named_like_log(path) {
-            return Err(missing_log_fault(fs, path).into());
+            return Err(missing_log_fault(shared, path).into());
         }
         return Err(not_found(path, &found.describe(), Vec::new()));
     }
     if let Content::Placeholder(fastlog) = &found {
-        let copy = interrupted_import::log_in_use(fs, fastlog);
-        return Err(moved::error(fs.as_ref(), path, copy.as_ref().unwrap_or(fastlog)));
+        let copy = interrupted_import::log_in_use(shared, fastlog);
+        return Err(moved::placeholder_error(fs, path, copy.as_ref().unwrap_or(fastlog)));
     }
-    let fs = fs.as_ref();
-    let recognised = file_candidate(path, size_bytes, &found);
-    let candidate = match (recognised, options.format) {
-        (Some(candidate), None) => candidate,
-        (Some(candidate), Some(format)) if candidate.format == format => candidate,
-        (Some(candidate), Some(format)) => return Err(another_format(path, &candidate, format)),
+    let store = match (file_candidate(path, size_bytes, &found), options.format) {
+        (Some(store), _) => store,
         (None, Some(format)) if format.facts().is_directory => {
             let reason =
                 format!("a {format} log is a directory, but this is a file: {}", found.describe());
             return Err(not_found(path, &reason, Vec::new()));
         }
-        (None, Some(_)) if matches!(found, Content::Archive(_) | Content::Part(..)) => {
-            return other_file(fs, path, found);
-        }
-        (None, Some(format)) => Candidate {
-            path: path.to_owned(),
-            format,
-            evidence: vec![format!(
+        (None, Some(format)) if !matches!(found, Content::Archive(_) | Content::Part(..)) => {
+            let evidence = format!(
                 "read as {format}, as requested by --from; its content looks like this: {}",
                 found.describe()
-            )],
-            files: vec![StoreFile { path: path.to_owned(), size_bytes }],
-            unreadable: None,
-        },
-        (None, None) => return other_file(fs, path, found),
+            );
+            Candidate::of_file(path, size_bytes, format, evidence)
+        }
+        (None, _) => return other_file(fs, path, found),
     };
+    Ok(Found::Store(Box::new(describe_given(fs, path, store, options)?)))
+}
+
+/// Describes a `store` that is exactly the `path` that the operator named.
+fn describe_given(
+    fs: &dyn Fs,
+    path: &Path,
+    store: Candidate,
+    options: &OpenOptions,
+) -> Result<Recognised, OpenError> {
+    if let Some(requested) = options.format
+        && requested != store.format
+    {
+        return Err(another_format(path, &store, requested));
+    }
     let faults = if options.alone { Vec::new() } else { faults_for_interrupted_runs(fs, path)? };
-    let store = describe(fs, path, candidate, faults, options)?;
-    Ok(Found::Store(Box::new(store)))
+    Ok(describe(fs, path, store, faults, options)?)
 }
 
 /// The error for a store whose format differs from the one that the operator requested.
@@ -200,18 +233,20 @@ fn other_file(fs: &dyn Fs, path: &Path, found: Content) -> Result<Found, OpenErr
             let remedy = Remedy::NameDirectory(dir.to_owned());
             Err(not_found(path, &reason, vec![dir.display().to_string()]).with_remedy(remedy))
         }
-        other => {
-            let reason = format!("no Raft log of a known format: {}", other.describe());
+        _ => {
+            let reason = format!("no Raft log of a known format: {}", found.describe());
+            let mut error = not_found(path, &reason, Vec::new());
             // A log whose beginning is lost has no recognisable format.
-            Err(match other {
-                Content::Unknown(_) => {
-                    let remedy = Remedy::Repair(RepairEffect::Searches);
-                    not_found(path, &reason, Vec::new()).with_remedy(remedy)
-                }
-                _ => not_found(path, &reason, Vec::new()),
-            })
+            if let Content::Unknown(_) = found {
+                error = error.with_remedy(Remedy::Repair(RepairEffect::Searches));
+            }
+            Err(error)
         }
     }
+}
+
+fn is_nonempty_dir(fs: &dyn Fs, path: &Path) -> bool {
+    fs.list(path).is_ok_and(|names| !names.is_empty())
 }
 
 /// Whether a known server uses this name for its log file.
@@ -230,10 +265,10 @@ fn describe(
     mut faults: Vec<Finding>,
     options: &OpenOptions,
 ) -> Result<Recognised, StoreError> {
-    if !options.alone
-        && let Some(fault) = moved::retired_fault(&candidate)
-    {
-        faults.push(fault);
+    if !options.alone && candidate.export_number().is_some() {
+        let explanation = "this log is no longer in use.\nThe application has exported it to another \
+            store, which has all later entries and votes";
+        faults.push(leftover(&candidate.path, 0, explanation));
     }
     let Candidate { path: store, format, evidence, files, unreadable } = candidate;
     if let Some(what) = unreadable {
@@ -262,9 +297,7 @@ fn describe(
             if stable_name.is_some() && fault.file().and_then(Path::file_name) == stable_name {
                 continue;
             }
-            if let Some(other) = other {
-                other_logs.push(other);
-            }
+            other_logs.extend(other);
             faults.push(fault);
         }
     }

@@ -1,6 +1,6 @@
 //! The steps for a log that raftlog cannot open, and for an interrupted change.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::api::place_of;
 use crate::journal::{Recorded, Status};
@@ -17,34 +17,26 @@ pub(super) fn search_as_redb(log: &Path) -> Remedy {
 }
 
 /// Gives each segment in `names` the name that it is listed with. No two of these are equal.
-pub(super) fn rename_segments(names: &[(&Path, &str)]) -> Remedy {
-    let rename = |(path, name): &(&Path, &str)| Action::Move {
-        from: path.to_path_buf(),
-        to: path.with_file_name(name),
-    };
+pub(super) fn rename_segments(names: &[(PathBuf, String)]) -> Remedy {
+    let renames = names
+        .iter()
+        .map(|(path, name)| Action::Move { from: path.clone(), to: path.with_file_name(name) });
     Procedure::new("rename-segments", Loss::Nothing)
         .ending(". Rename the files, then try again")
-        .change("rename the files as listed, then try again", names.iter().map(rename))
+        .change("rename the files as listed, then try again", renames)
         .local()
         .into()
 }
 
-/// The name of the remedy for an interrupted change.
-pub(crate) const FINISH_CHANGE: &str = "finish-change";
-
 /// The error for a node in which raftlog was interrupted.
 pub(super) fn unfinished_change(change: &Recorded) -> Finding {
-    let command = match change.status {
-        Status::Reverting => "revert",
-        _ => &change.journal.command,
-    };
+    let mut command = "revert";
+    let mut finish = Procedure::new("finish-change", Loss::Nothing).change("finish the change", []);
+    if change.status != Status::Reverting {
+        command = &change.journal.command;
+        finish = finish.step("To keep the old files instead, use `raftlog revert` on the node", []);
+    }
     let found = format!("`raftlog {command}` was interrupted, and the node is only partly changed");
-    let other_way = "To keep the old files instead, use `raftlog revert` on the node";
-    let finish = Procedure::new(FINISH_CHANGE, Loss::Nothing).change("finish the change", []);
-    let finish = match change.status {
-        Status::Reverting => finish,
-        _ => finish.step(other_way, []),
-    };
     let mut finding = Finding::note(Code::UNFINISHED_CHANGE, found).at(place_of(&change.file()));
     finding.advice = Some(Advice::specific(finish.local().into(), Path::new("").into()));
     finding

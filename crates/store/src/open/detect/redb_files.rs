@@ -4,16 +4,26 @@
 //!
 //! A *family* is a set of files whose names share a pattern. For example, `raft-7.redb` has the
 //! pattern `raft-{}.redb`.
+//!
+//! 1. A database without a log is set aside, unless its name says that it may be a group.
+//! 2. With `--redb-file-pattern`, the matching files in each directory are one store, every other
+//!    candidate is unrelated, and the remaining rules do not apply.
+//! 3. A family or a file that is named like a copy of a family's files is set aside.
+//! 4. Each family is one store, unless its contents show that the program does not keep one file per
+//!    group. Empty or damaged files with the family's pattern belong to the store.
+//! 5. If several stores remain, those without any log are set aside.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::path::{Path, PathBuf};
 
-use crate::api::{Format, Names, RedbSchema, StoreError, StoreFile};
+use super::walk::{Candidate, OtherFile};
+use crate::api::{Format, Names, RedbSchema, StoreError};
 use crate::formats::redb::described::LogLayout;
 use crate::formats::redb::{
     RedbDirectory, RedbStore, group_of, holds_log, name_pattern_of, uses_one_file_per_group,
 };
-use crate::open::detect::walk::{Candidate, OtherFile};
+use crate::open::{only, reads};
 use crate::servers::COPY_SUFFIXES;
 use raftlog_vfs::Fs;
 
@@ -30,6 +40,14 @@ pub(super) enum Unrelated {
 }
 
 impl Unrelated {
+    /// Pairs each of the `stores` with this reason.
+    pub(super) fn label(
+        self,
+        stores: impl IntoIterator<Item = Candidate>,
+    ) -> impl Iterator<Item = (Candidate, Unrelated)> {
+        stores.into_iter().map(move |store| (store, self))
+    }
+
     pub(super) fn describe(self) -> &'static str {
         match self {
             Unrelated::Copy => "a copy of one of the log's files",
@@ -45,6 +63,7 @@ impl Unrelated {
 }
 
 /// The redb files of a directory, sorted into stores and other files.
+#[derive(Default)]
 pub(super) struct SortedFiles {
     /// The stores. If there are several, the operator has to choose.
     pub(super) stores: Vec<Candidate>,
@@ -52,32 +71,39 @@ pub(super) struct SortedFiles {
     pub(super) unrelated: Vec<(Candidate, Unrelated)>,
 }
 
-/// Combines the files that belong to one store, and separates files without a log. `other_files`
-/// were not recognised as redb files, but may be damaged group files.
+/// Applies rules 2 to 5. `other_files` were not recognised as redb files, but may be damaged group files.
 ///
 /// # Errors
 /// When a file cannot be read.
 pub(super) fn sort_files(
     fs: &dyn Fs,
-    candidates: Vec<Candidate>,
-    (other_files, schema): (&[OtherFile], &RedbSchema),
+    mut candidates: Vec<Candidate>,
+    other_files: &[OtherFile],
+    schema: &RedbSchema,
 ) -> Result<SortedFiles, StoreError> {
-    let mut sorted = match &schema.file_pattern {
-        Some(pattern) => {
-            return Ok(sort_by_pattern(candidates, other_files, &Names::of_pattern(pattern)));
-        }
-        None => sort_by_family(fs, candidates, (other_files, schema))?,
-    };
-    if sorted.stores.len() > 1 {
-        let stores = std::mem::take(&mut sorted.stores);
-        for store in stores {
-            match is_database(fs, &store, schema)? {
-                true => sorted.unrelated.push((store, Unrelated::Database)),
-                false => sorted.stores.push(store),
-            }
+    if let Some(pattern) = &schema.file_pattern {
+        return Ok(sort_by_pattern(candidates, other_files, pattern));
+    }
+    let mut families = take_families(&mut candidates);
+    let copies = take_copies_of_families(&mut families, &mut candidates);
+    let mut unrelated = Vec::from_iter(Unrelated::Copy.label(copies));
+    for ((dir, _), Family { names, files }) in families {
+        if files.len() == 1 || may_be_groups(fs, &files, schema)? {
+            candidates.push(family_store(&dir, &names, files, other_files));
+        } else {
+            candidates.extend(files);
         }
     }
-    Ok(sorted)
+    let is_alone = candidates.len() == 1;
+    let mut stores = Vec::new();
+    for store in candidates {
+        if !is_alone && store.is_database(fs, schema)? {
+            unrelated.push((store, Unrelated::Database));
+        } else {
+            stores.push(store);
+        }
+    }
+    Ok(SortedFiles { stores, unrelated })
 }
 
 /// Takes the databases without a log out of `candidates`, before their names make them look like
@@ -97,99 +123,97 @@ pub(super) fn take_databases(
     }
     let given = schema.file_pattern.as_deref().map(Names::of_pattern);
     let mut family_sizes: BTreeMap<String, usize> = BTreeMap::new();
-    for names in candidates.iter().filter_map(|one| name_pattern_of(&one.path)) {
+    for names in candidates.iter().filter_map(|store| name_pattern_of(&store.path)) {
         *family_sizes.entry(names.pattern()).or_default() += 1;
     }
-    for one in std::mem::take(candidates) {
+    for store in mem::take(candidates) {
         let may_be_group = match &given {
-            Some(names) => group_of(names, &one.path).is_some(),
-            None => name_pattern_of(&one.path)
+            Some(names) => group_of(names, &store.path).is_some(),
+            None => name_pattern_of(&store.path)
                 .is_some_and(|names| family_sizes.get(&names.pattern()) > Some(&1)),
         };
-        match !may_be_group && is_database(fs, &one, schema)? {
-            true => databases.push(one),
-            false => candidates.push(one),
+        if !may_be_group && store.is_database(fs, schema)? {
+            databases.push(store);
+        } else {
+            candidates.push(store);
         }
     }
     if candidates.is_empty() && LogLayout::is_in(schema) {
-        // The layout fits no file. Opening the likely log says why.
+        // The layout fits no file. Find the likely log without the layout, because the error from
+        // opening that file says why the layout does not fit.
         *candidates = databases;
         return take_databases(fs, candidates, &schema.without_schema());
     }
     if candidates.is_empty() {
         // A file with only a HardState is a log if no other file is.
-        let opens = |file: &mut Candidate| {
+        candidates.extend(databases.extract_if(.., |file| {
             RedbStore::open(fs, &file.path, schema, None).is_ok_and(|log| log.holds_something())
-        };
-        candidates.extend(databases.extract_if(.., opens));
+        }));
     }
     Ok(databases)
 }
 
-/// Whether `store` is in redb, and none of its files holds a log or is damaged and may hold one.
-pub(super) fn is_database(
-    fs: &dyn Fs,
-    store: &Candidate,
-    schema: &RedbSchema,
-) -> Result<bool, StoreError> {
-    if store.format != Format::Redb {
-        return Ok(false);
-    }
-    for file in store.files.iter().filter(|file| file.size_bytes > 0) {
-        if holds_log(fs, &file.path, schema)? {
+impl Candidate {
+    /// Whether this store is in redb, and none of its files holds a log or is damaged and may hold one.
+    pub(super) fn is_database(&self, fs: &dyn Fs, schema: &RedbSchema) -> Result<bool, StoreError> {
+        if self.format != Format::Redb {
             return Ok(false);
         }
+        for file in &self.files {
+            if file.size_bytes > 0 && holds_log(fs, &file.path, schema)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
-    Ok(true)
+
+    /// Whether raftlog reads this format, and the store is not known to be a database without a log.
+    pub(super) fn may_be_log(&self, fs: &dyn Fs, schema: &RedbSchema) -> bool {
+        reads(self.format) && !self.is_database(fs, schema).unwrap_or(false)
+    }
 }
 
-/// The files of each family, keyed by directory and pattern.
-type Families = BTreeMap<(PathBuf, String), (Names, Vec<Candidate>)>;
+struct Family {
+    names: Names,
+    files: Vec<Candidate>,
+}
 
-/// Combines the files of each family into one store, if they may be groups of one node.
-fn sort_by_family(
-    fs: &dyn Fs,
-    candidates: Vec<Candidate>,
-    (other_files, schema): (&[OtherFile], &RedbSchema),
-) -> Result<SortedFiles, StoreError> {
-    let mut sorted = SortedFiles { stores: Vec::new(), unrelated: Vec::new() };
-    let mut families: Families = BTreeMap::new();
-    for candidate in candidates {
-        let is_redb = candidate.format == Format::Redb && candidate.unreadable.is_none();
-        match name_pattern_of(&candidate.path).filter(|_| is_redb) {
-            Some(names) => {
-                let parent = candidate.path.parent().unwrap_or(Path::new("")).to_owned();
-                let family = families.entry((parent, names.pattern()));
-                family.or_insert_with(|| (names, Vec::new())).1.push(candidate);
-            }
-            None => sorted.stores.push(candidate),
+/// The families, keyed by directory and pattern.
+type Families = BTreeMap<(PathBuf, String), Family>;
+
+/// Takes the readable redb files whose names have a pattern out of `candidates`.
+fn take_families(candidates: &mut Vec<Candidate>) -> Families {
+    let mut families = Families::new();
+    for store in mem::take(candidates) {
+        if store.format == Format::Redb
+            && store.unreadable.is_none()
+            && let Some(names) = name_pattern_of(&store.path)
+        {
+            let dir = store.path.parent().unwrap_or(Path::new("")).to_owned();
+            let family = families.entry((dir, names.pattern()));
+            family.or_insert(Family { names, files: Vec::new() }).files.push(store);
+        } else {
+            candidates.push(store);
         }
     }
-    // A copy has a different extension (`raft-7.bak` next to `raft-7.redb`), or an added suffix
-    // (`raft-7.redb.bak`).
-    let patterns: Vec<String> = families.keys().map(|(_, pattern)| pattern.clone()).collect();
-    families.retain(|(_, pattern), (_, files)| {
-        let is_copy = is_copy_pattern(pattern, &patterns);
-        if is_copy {
-            let copies = files.drain(..).map(|copy| (copy, Unrelated::Copy));
-            sorted.unrelated.extend(copies);
-        }
-        !is_copy
-    });
-    let members: Vec<PathBuf> =
-        families.values().flat_map(|(_, files)| files.iter().map(|one| one.path.clone())).collect();
-    let is_copy = |one: &Candidate| {
-        members.iter().any(|member| is_copy_beside(member, &one.path, &['.', '~', '-', '_']))
-    };
-    let copies = sorted.stores.extract_if(.., |one| is_copy(one));
-    sorted.unrelated.extend(copies.map(|copy| (copy, Unrelated::Copy)));
-    for ((parent, _), (names, files)) in families {
-        match files.len() == 1 || may_be_groups(fs, &files, schema)? {
-            true => sorted.stores.push(family_store(&parent, &names, files, other_files)),
-            false => sorted.stores.extend(files),
-        }
-    }
-    Ok(sorted)
+    families
+}
+
+/// Takes the copies of the families' files out of `families` and out of the `other_stores`.
+fn take_copies_of_families(
+    families: &mut Families,
+    other_stores: &mut Vec<Candidate>,
+) -> Vec<Candidate> {
+    // A copy with a different extension, such as `raft-7.bak`, has a family of its own.
+    let patterns = Vec::from_iter(families.keys().map(|(_, pattern)| pattern.clone()));
+    let copied = families.extract_if(.., |(_, pattern), _| is_copy_pattern(pattern, &patterns));
+    let mut copies = Vec::from_iter(copied.flat_map(|(_, family)| family.files));
+    // A copy with an added suffix, such as `raft-7.redb.bak`, is among the other stores.
+    copies.extend(other_stores.extract_if(.., |store| {
+        let mut members = families.values().flat_map(|family| &family.files);
+        members.any(|member| is_copy_beside(&member.path, &store.path, &['.', '~', '-', '_']))
+    }));
+    copies
 }
 
 /// Whether the files may be groups of one node. This depends on whether their program keeps one
@@ -211,14 +235,16 @@ fn may_be_groups(
 /// Whether a broken link is named like a group file of `store`, which means that the group is
 /// missing.
 pub(super) fn is_lost_group(store: &Candidate, link: &Path, schema: &RedbSchema) -> bool {
-    let beside = |file: &&StoreFile| file.path.parent() == link.parent();
-    let first = store.files.first().filter(|_| store.format == Format::Redb).filter(beside);
-    first.is_some_and(|first| match &schema.file_pattern {
+    let Some(first) = store.files.first() else { return false };
+    if store.format != Format::Redb || first.path.parent() != link.parent() {
+        return false;
+    }
+    match &schema.file_pattern {
         Some(pattern) => group_of(&Names::of_pattern(pattern), link).is_some(),
         None => {
             name_pattern_of(link).is_some_and(|names| name_pattern_of(&first.path) == Some(names))
         }
-    })
+    }
 }
 
 /// Finds a value for `--redb-file-pattern` with which the files can be read as one store. First
@@ -231,66 +257,65 @@ pub(super) fn is_lost_group(store: &Candidate, link: &Path, schema: &RedbSchema)
 pub(super) fn common_pattern(
     fs: &dyn Fs,
     candidates: &[Candidate],
-    (other_files, schema): (&[OtherFile], &RedbSchema),
+    other_files: &[OtherFile],
+    schema: &RedbSchema,
 ) -> Result<Option<String>, StoreError> {
     if schema.file_pattern.is_some() {
         return Ok(None);
     }
-    let ending = candidates.iter().find_map(|one| one.files.first()?.path.extension()?.to_str());
-    let same_ending = ending.map(|ending| format!("{{}}.{ending}"));
-    let families = candidates.iter().filter(|one| one.format == Format::Redb);
-    let families = families.filter(|one| one.files.len() > 1);
-    let families =
-        families.filter_map(|one| Some(name_pattern_of(&one.files.first()?.path)?.pattern()));
-    for pattern in same_ending.into_iter().chain(families) {
-        let schema = RedbSchema { file_pattern: Some(pattern.clone()), ..schema.clone() };
-        let redb = candidates.iter().filter(|one| one.format == Format::Redb);
-        let files = redb.flat_map(|one| one.files.iter().map(single_file_store)).collect();
-        let mut stores = sort_by_pattern(files, other_files, &Names::of_pattern(&pattern)).stores;
-        let (Some(store), true) = (stores.pop(), stores.is_empty()) else { continue };
-        let mut can_be_groups = true;
+    let ending =
+        candidates.iter().find_map(|store| store.files.first()?.path.extension()?.to_str());
+    let mut patterns = Vec::from_iter(ending.map(|ending| format!("{{}}.{ending}")));
+    // Each pattern sorts the files afresh, so split the stores into their files again.
+    let mut redb_files = Vec::new();
+    for store in candidates.iter().filter(|store| store.format == Format::Redb) {
+        if let [first, _, ..] = &store.files[..] {
+            patterns.extend(name_pattern_of(&first.path).map(|names| names.pattern()));
+        }
+        for file in &store.files {
+            let evidence = String::new();
+            redb_files.push(Candidate::of_file(
+                &file.path,
+                file.size_bytes,
+                Format::Redb,
+                evidence,
+            ));
+        }
+    }
+    'patterns: for pattern in patterns {
+        let sorted = sort_by_pattern(redb_files.clone(), other_files, &pattern);
+        let Some(store) = only(sorted.stores) else { continue };
+        let schema = RedbSchema { file_pattern: Some(pattern), ..schema.clone() };
         for file in store.files.iter().filter(|file| file.size_bytes > 0) {
-            can_be_groups =
-                can_be_groups && uses_one_file_per_group(fs, &file.path, &schema)?.unwrap_or(true);
+            if uses_one_file_per_group(fs, &file.path, &schema)? == Some(false) {
+                continue 'patterns;
+            }
         }
         let files = store.files.into_iter().map(|file| (file, None)).collect();
-        if can_be_groups && RedbDirectory::open(fs, &store.path, files, &schema).is_ok() {
-            return Ok(Some(pattern));
+        if RedbDirectory::open(fs, &store.path, files, &schema).is_ok() {
+            return Ok(schema.file_pattern);
         }
     }
     Ok(None)
-}
-
-/// A store that consists of this redb file only.
-fn single_file_store(file: &StoreFile) -> Candidate {
-    Candidate {
-        path: file.path.clone(),
-        format: Format::Redb,
-        evidence: Vec::new(),
-        files: vec![file.clone()],
-        unreadable: None,
-    }
 }
 
 /// Whether files that match `pattern` are copies of files that match one of `patterns`. For
 /// example, `raft-{}.bak` files are copies if `raft-{}.redb` files also exist.
 fn is_copy_pattern(pattern: &str, patterns: &[String]) -> bool {
     let Some((before, ending)) = pattern.rsplit_once('.') else { return false };
-    let original = |other: &String| {
+    let is_original = |other: &String| {
         other != pattern && other.rsplit_once('.').is_some_and(|(same, _)| same == before)
     };
-    COPY_SUFFIXES.contains(&ending) && patterns.iter().any(original)
+    COPY_SUFFIXES.contains(&ending) && patterns.iter().any(is_original)
 }
 
 /// Whether `other` is in the same directory as `original`, and its name consists of the name of
 /// `original`, one of `separators`, and a suffix. An example is `raft.db.bak` for `raft.db`.
 pub(super) fn is_copy_beside(original: &Path, other: &Path, separators: &[char]) -> bool {
-    let names =
-        [original, other].map(|path| path.file_name().unwrap_or_default().to_string_lossy());
-    let [name, longer] = names;
-    let ending = longer.strip_prefix(&*name).filter(|ending| ending.len() > 1);
-    original.parent() == other.parent()
-        && ending.is_some_and(|ending| ending.starts_with(separators))
+    let name = original.file_name().unwrap_or_default().to_string_lossy();
+    let other_name = other.file_name().unwrap_or_default().to_string_lossy();
+    let Some(ending) = other_name.strip_prefix(&*name) else { return false };
+    original.parent() == other.parent() && ending.len() > 1 && ending.starts_with(separators)
 }
 
 /// Combines the files of a family into one store. Any `other_files` with the same pattern are
@@ -301,69 +326,59 @@ fn family_store(
     mut files: Vec<Candidate>,
     other_files: &[OtherFile],
 ) -> Candidate {
-    let is_member = |other: &&OtherFile| {
-        other.path.parent() == Some(dir)
-            && group_of(names, &other.path).is_some()
-            && name_pattern_of(&other.path).as_ref() == Some(names)
-    };
-    let others: Vec<&OtherFile> = other_files.iter().filter(is_member).collect();
-    if files.len() == 1
-        && others.is_empty()
-        && let Some(alone) = files.pop()
-    {
-        return alone;
+    let mut damaged = damaged_groups(dir, names, other_files);
+    damaged.retain(|file| name_pattern_of(&file.path).as_ref() == Some(names));
+    if files.len() == 1 && damaged.is_empty() {
+        return files.remove(0);
     }
-    combine(dir, files, &others, "files whose names differ only by a number")
+    combine(dir, files, damaged, "files whose names differ only by a number")
 }
 
-/// Combines `files` and `others` into one store. `description` explains why they belong together.
+/// The `other_files` in `dir` that are named like a group.
+fn damaged_groups(dir: &Path, names: &Names, other_files: &[OtherFile]) -> Vec<OtherFile> {
+    let in_dir = other_files.iter().filter(|file| file.path.parent() == Some(dir));
+    in_dir.filter(|file| group_of(names, &file.path).is_some()).cloned().collect()
+}
+
+/// Combines `groups` and `damaged` into one store. `description` explains why they belong together.
 fn combine(
     dir: &Path,
-    files: Vec<Candidate>,
-    others: &[&OtherFile],
+    groups: Vec<Candidate>,
+    damaged: Vec<OtherFile>,
     description: &str,
 ) -> Candidate {
-    let other_files = others
-        .iter()
-        .map(|other| StoreFile { path: other.path.clone(), size_bytes: other.size_bytes });
-    let redb = files.iter().flat_map(|one| one.files.iter().cloned());
-    let mut all: Vec<StoreFile> = redb.chain(other_files).collect();
-    all.sort_by(|a, b| a.path.cmp(&b.path));
-    let description_of_others = match others.len() {
+    let of_damaged = match damaged.len() {
         0 => String::new(),
         count => format!(", {count} of them empty or not a redb file"),
     };
-    Candidate {
-        path: dir.to_owned(),
-        format: Format::Redb,
-        evidence: vec![format!("{} {description}{description_of_others}", all.len())],
-        files: all,
-        unreadable: None,
-    }
+    let mut files = Vec::from_iter(groups.into_iter().flat_map(|group| group.files).chain(damaged));
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    let evidence = vec![format!("{} {description}{of_damaged}", files.len())];
+    Candidate { path: dir.to_owned(), format: Format::Redb, evidence, files, unreadable: None }
 }
 
 /// Combines the files in each directory whose names match the operator's pattern.
 fn sort_by_pattern(
     candidates: Vec<Candidate>,
     other_files: &[OtherFile],
-    names: &Names,
+    pattern: &str,
 ) -> SortedFiles {
+    let names = Names::of_pattern(pattern);
+    let mut sorted = SortedFiles::default();
     let mut dirs: BTreeMap<PathBuf, Vec<Candidate>> = BTreeMap::new();
-    let mut unrelated = Vec::new();
-    for candidate in candidates {
-        let is_member =
-            candidate.format == Format::Redb && group_of(names, &candidate.path).is_some();
-        match candidate.path.parent().filter(|_| is_member) {
-            Some(dir) => dirs.entry(dir.to_owned()).or_default().push(candidate),
-            None => unrelated.push((candidate, Unrelated::OtherName)),
+    for store in candidates {
+        if store.format == Format::Redb
+            && group_of(&names, &store.path).is_some()
+            && let Some(dir) = store.path.parent()
+        {
+            dirs.entry(dir.to_owned()).or_default().push(store);
+        } else {
+            sorted.unrelated.push((store, Unrelated::OtherName));
         }
     }
-    let stores = dirs.into_iter().map(|(dir, files)| {
-        let is_member = |other: &&OtherFile| {
-            other.path.parent() == Some(&dir) && group_of(names, &other.path).is_some()
-        };
-        let other_files: Vec<&OtherFile> = other_files.iter().filter(is_member).collect();
-        combine(&dir, files, &other_files, "files that match --redb-file-pattern")
-    });
-    SortedFiles { stores: stores.collect(), unrelated }
+    for (dir, groups) in dirs {
+        let damaged = damaged_groups(&dir, &names, other_files);
+        sorted.stores.push(combine(&dir, groups, damaged, "files that match --redb-file-pattern"));
+    }
+    sorted
 }

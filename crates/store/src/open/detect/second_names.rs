@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use super::walk::DirectoryContents;
 use crate::api::Format;
 use crate::journal::resolved;
-use crate::open::detect::walk::DirectoryContents;
 use crate::servers::{data_dir, usual_format_at};
 use raftlog_vfs::{Fs, parent_of};
 
@@ -19,7 +19,7 @@ pub(super) struct LinkToStore {
     target: PathBuf,
 }
 
-/// Those `links` that lead to or above one of the `stores`, which are paths without links.
+/// The `links` that lead to or above one of the `stores`, which are paths without links.
 pub(super) fn links_to_stores(
     fs: &dyn Fs,
     links: &[PathBuf],
@@ -83,8 +83,7 @@ impl DirectoryContents {
     pub(super) fn forget_second_names(&mut self, fs: &dyn Fs) {
         let stores = self.candidates.iter().map(|store| &store.path);
         let places = stores.chain(self.expected_logs.iter().map(|log| &log.path));
-        let places: Vec<(PathBuf, PathBuf)> =
-            places.map(|path| (path.clone(), resolved(fs, path))).collect();
+        let places = Vec::from_iter(places.map(|path| (path.clone(), resolved(fs, path))));
         let is_second_name = |path: &Path| {
             let real = resolved(fs, path);
             let mut names = places.iter().filter(|(_, other_real)| *other_real == real);

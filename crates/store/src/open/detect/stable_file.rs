@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, LogSource, StoreError};
 use crate::formats::boltdb::BoltDbStore;
+use crate::open::only;
 use crate::servers::content::{Content, content, is_leftover};
 use crate::servers::{self, Recognised, has_word_for_copy};
 use raftlog_model::GroupId;
@@ -53,7 +54,7 @@ pub fn stable_file(fs: &dyn Fs, format: Format, log: &Path) -> Result<Option<Pat
             None => {}
         }
     }
-    Ok(<[PathBuf; 1]>::try_from(stable).ok().map(|[only]| only))
+    Ok(only(stable))
 }
 
 /// `None` for a whole log, for a damaged one, and for any other file.

@@ -1,20 +1,24 @@
 //! Searches a directory and everything below it for stores.
+//!
+//! 1. Directories are searched level by level. The search does not enter a store.
+//! 2. Symbolic links are followed afterwards, so that a store with several paths is found only once
+//!    (`second_names` chooses its path).
+//! 3. If raftlog can read none of the stores, the search is repeated inside them.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::api::{Format, StoreError, StoreFile, io_error};
-use crate::formats::driver_of;
-use crate::formats::fastlog;
+use super::expected::ExpectedLog;
+use super::second_names::links_to_stores;
+use crate::api::{Format, StoreError, StoreFile, io_error, leftover};
+use crate::formats::{driver_of, fastlog};
 use crate::node_files::{LOG_DIRECTORIES, STORE_DIRECTORIES};
-use crate::open::detect::expected::ExpectedLog;
-use crate::open::detect::second_names::links_to_stores;
 use crate::open::reads;
 use crate::servers;
-use crate::servers::content::is_leftover;
-use crate::servers::content::{Content, content};
+use crate::servers::content::{Content, content, is_leftover};
 use crate::target::{CHANGES_FOLDER, wal_placeholder};
+use raftlog_model::Finding;
 use raftlog_vfs::{FileKind, Fs, Metadata, is_file_system_folder};
 
 /// Maximum directory depth of the search.
@@ -24,7 +28,7 @@ const NAMES_MAX: usize = 20_000;
 /// Linux's errno for a loop of symbolic links.
 const ELOOP: i32 = 40;
 /// The description of a broken link.
-const BROKEN_LINK: &str = "a broken link";
+pub(super) const BROKEN_LINK: &str = "a broken link";
 
 /// A store found by the search, which may be the log that the operator wants.
 #[derive(Clone, Debug)]
@@ -39,6 +43,27 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
+    /// A store that consists of one file.
+    pub(super) fn of_file(
+        path: &Path,
+        size_bytes: u64,
+        format: Format,
+        evidence: String,
+    ) -> Candidate {
+        let files = vec![StoreFile { path: path.into(), size_bytes }];
+        Candidate { path: path.into(), format, evidence: vec![evidence], files, unreadable: None }
+    }
+
+    /// The finding that this store is a stray file.
+    pub(super) fn stray_fault(&self, explanation: &str) -> Finding {
+        leftover(&self.path, self.files.iter().map(|file| file.size_bytes).sum(), explanation)
+    }
+
+    /// Whether both the name and the folders above it are those that a known server uses.
+    pub(super) fn is_at_servers_place(&self) -> bool {
+        self.has_usual_name() && self.data_dir().is_some()
+    }
+
     /// Whether a known server opens its log under this name.
     pub(super) fn has_usual_name(&self) -> bool {
         servers::has_usual_name(self.format, &self.path)
@@ -58,11 +83,7 @@ impl Candidate {
 }
 
 /// A file that is not a store.
-#[derive(Clone, Debug)]
-pub(super) struct OtherFile {
-    pub(super) path: PathBuf,
-    pub(super) size_bytes: u64,
-}
+pub(super) type OtherFile = StoreFile;
 
 /// The contents of a directory and its subdirectories.
 #[derive(Default)]
@@ -76,8 +97,7 @@ pub(super) struct DirectoryContents {
     pub(super) seen: Vec<String>,
     /// Placeholders of redb logs, each with the FastLog to which it points.
     pub(super) placeholders: Vec<(PathBuf, PathBuf)>,
-    /// Broken links, and what is wrong with each.
-    pub(super) broken_links: Vec<(PathBuf, &'static str)>,
+    pub(super) broken_links: Vec<PathBuf>,
     /// The first file or directory that could not be read, and the error.
     pub(super) unreadable_path: Option<(PathBuf, StoreError)>,
     /// Renamed etcd segments, from directories in which every segment was renamed.
@@ -113,7 +133,7 @@ impl DirectoryContents {
     }
 
     pub(super) fn has_readable_log(&self) -> bool {
-        self.candidates.iter().any(|one| reads(one.format))
+        self.candidates.iter().any(|store| reads(store.format))
     }
 
     fn searched(
@@ -121,8 +141,8 @@ impl DirectoryContents {
         dir: &Path,
         enters_unread: bool,
     ) -> Result<DirectoryContents, StoreError> {
-        let mut found = DirectoryContents { enters_unread, ..DirectoryContents::default() };
-        found.given = dir.to_owned();
+        let mut found =
+            DirectoryContents { enters_unread, given: dir.into(), ..Default::default() };
         found.search(fs, dir)?;
         found.follow_links(fs);
         found.candidates.sort_by(|a, b| a.path.cmp(&b.path));
@@ -176,18 +196,10 @@ impl DirectoryContents {
             }
         }
         self.expected_logs.extend(ExpectedLog::all_in(fs, &self.given, dir, &names));
-        let has_own_log = |server: &servers::Owner| {
-            let is_there = |log: &str| fs.metadata(&dir.join(log)).is_ok();
-            server.files.raft_state.is_empty()
-                && !server.files.task_folders.is_empty()
-                && server.log.homes.first().is_some_and(|it| is_there(it.path))
-        };
-        let owner =
-            servers::owner_of_directory(fs, dir).or_else(|| servers::all().find(has_own_log));
-        let tasks = owner.map_or(&[][..], |it| it.files.task_folders);
-        // What other programs keep there says nothing about this node.
-        for path in names.into_iter().filter(|path| !tasks.iter().any(|name| path.ends_with(name)))
-        {
+        // What other programs keep in these folders says nothing about this node.
+        let tasks = task_folders(fs, dir);
+        names.retain(|path| !tasks.iter().any(|name| path.ends_with(name)));
+        for path in names {
             self.names_checked += 1;
             if self.names_checked > NAMES_MAX {
                 self.seen.push(format!("more than {NAMES_MAX} names; the others were not checked"));
@@ -223,10 +235,7 @@ impl DirectoryContents {
         }
         match metadata.kind {
             FileKind::Dir => next.push(path),
-            FileKind::File => match content(fs, &path) {
-                Ok(found) => self.add_file(path, metadata.size_bytes, found),
-                Err(error) => self.add_unreadable(path, error),
-            },
+            FileKind::File => self.add_file(fs, path, metadata.size_bytes),
             FileKind::Link if wal_placeholder::is_at(fs, &path) => {
                 self.expected_logs.push(ExpectedLog::proven(path))
             }
@@ -240,13 +249,12 @@ impl DirectoryContents {
     /// already found is not counted twice.
     fn follow_links(&mut self, fs: &dyn Fs) {
         let real_paths = |candidates: &[Candidate]| -> Vec<PathBuf> {
-            candidates.iter().filter_map(|one| fs.canonicalize(&one.path).ok()).collect()
+            candidates.iter().filter_map(|store| fs.canonicalize(&store.path).ok()).collect()
         };
         if self.unfollowed_links.is_empty() {
             return;
         }
-        let mut known: BTreeSet<PathBuf> = BTreeSet::new();
-        known.extend(real_paths(&self.candidates));
+        let mut known = BTreeSet::from_iter(real_paths(&self.candidates));
         let to_stores = links_to_stores(fs, &self.unfollowed_links, &known);
         // A link may lead to a directory with more links.
         let mut links = VecDeque::from(std::mem::take(&mut self.unfollowed_links));
@@ -258,14 +266,14 @@ impl DirectoryContents {
             match leads_to {
                 Ok((to, real_path)) if to.kind == FileKind::File => {
                     if !known.insert(real_path.clone()) {
-                        let (path, real_path) = (path.display(), real_path.display());
-                        self.seen.push(format!("{path}: a link to {real_path}"));
+                        self.seen.push(format!(
+                            "{}: a link to {}",
+                            path.display(),
+                            real_path.display()
+                        ));
                         continue;
                     }
-                    match content(fs, &path) {
-                        Ok(found) => self.add_file(path, to.size_bytes, found),
-                        Err(error) => self.add_unreadable(path, error),
-                    }
+                    self.add_file(fs, path, to.size_bytes);
                 }
                 Ok((to, real_path))
                     if to.kind == FileKind::Dir
@@ -281,12 +289,12 @@ impl DirectoryContents {
                     links.extend(self.unfollowed_links.drain(..));
                 }
                 Ok((_, real_path)) => {
-                    let (path, real_path) = (path.display(), real_path.display());
-                    self.seen.push(format!("{path}: a link to {real_path}, not followed"));
+                    let target = real_path.display();
+                    self.seen.push(format!("{}: a link to {target}, not followed", path.display()));
                 }
                 Err(error) if is_broken_link(&error) => {
                     self.seen.push(format!("{}: {BROKEN_LINK}", path.display()));
-                    self.broken_links.push((path, BROKEN_LINK));
+                    self.broken_links.push(path);
                 }
                 Err(error) => {
                     let error = io_error("follow", &path)(error);
@@ -297,23 +305,39 @@ impl DirectoryContents {
         self.forget_second_names(fs);
     }
 
-    fn add_file(&mut self, path: PathBuf, size_bytes: u64, found: Content) {
-        match file_candidate(&path, size_bytes, &found) {
-            Some(candidate) => self.candidates.push(candidate),
-            None => {
-                self.seen.push(format!("{}: {}", path.display(), found.describe()));
-                match found {
-                    Content::State(_, log) => self.expected_logs.push(ExpectedLog::proven(log)),
-                    Content::Placeholder(fastlog) => self.placeholders.push((path, fastlog)),
-                    Content::Other(_) | Content::Unknown(_) => {
-                        self.other_files.push(OtherFile { path, size_bytes })
-                    }
-                    Content::Part(Format::EtcdWal, _) => self.renamed_segments.push(path),
-                    _ => {}
-                }
+    /// Records a regular file according to its content.
+    fn add_file(&mut self, fs: &dyn Fs, path: PathBuf, size_bytes: u64) {
+        let found = match content(fs, &path) {
+            Ok(found) => found,
+            Err(error) => return self.add_unreadable(path, error),
+        };
+        if let Some(store) = file_candidate(&path, size_bytes, &found) {
+            self.candidates.push(store);
+            return;
+        }
+        self.seen.push(format!("{}: {}", path.display(), found.describe()));
+        match found {
+            Content::State(_, log) => self.expected_logs.push(ExpectedLog::proven(log)),
+            Content::Placeholder(fastlog) => self.placeholders.push((path, fastlog)),
+            Content::Other(_) | Content::Unknown(_) => {
+                self.other_files.push(OtherFile { path, size_bytes })
             }
+            Content::Part(Format::EtcdWal, _) => self.renamed_segments.push(path),
+            _ => {}
         }
     }
+}
+
+/// The folders in `dir` that the server of `dir` gives to the programs that it runs.
+fn task_folders(fs: &dyn Fs, dir: &Path) -> &'static [&'static str] {
+    let has_own_log = |server: &servers::Owner| {
+        let Some(home) = server.log.homes.first() else { return false };
+        server.files.raft_state.is_empty()
+            && !server.files.task_folders.is_empty()
+            && fs.metadata(&dir.join(home.path)).is_ok()
+    };
+    let owner = servers::owner_of_directory(fs, dir).or_else(|| servers::all().find(has_own_log));
+    owner.map_or(&[], |server| server.files.task_folders)
 }
 
 /// Whether a link to a directory may lead to a log.
@@ -322,7 +346,8 @@ fn may_lead_to_log(fs: &dyn Fs, link: &Path) -> bool {
     // A conversion in place writes `NAME.fastlog`.
     let is_named_fastlog = link.as_os_str().as_encoded_bytes().ends_with(b"fastlog");
     let may_be_store = is_one_of(&STORE_DIRECTORIES) || is_named_fastlog;
-    is_one_of(&LOG_DIRECTORIES) || may_be_store && matches!(directory_store(fs, link), Ok(Some(_)))
+    is_one_of(&LOG_DIRECTORIES)
+        || (may_be_store && matches!(directory_store(fs, link), Ok(Some(_))))
 }
 
 fn is_broken_link(error: &io::Error) -> bool {
@@ -332,18 +357,16 @@ fn is_broken_link(error: &io::Error) -> bool {
 
 /// Converts the content of a single file to a candidate, if it is a store.
 pub(super) fn file_candidate(path: &Path, size_bytes: u64, content: &Content) -> Option<Candidate> {
-    let (format, evidence, unreadable) = match content {
-        Content::Store(format, evidence) => (*format, evidence.clone(), None),
-        Content::Unreadable(format, reason) => (*format, reason.clone(), Some(reason.clone())),
-        _ => return None,
-    };
-    Some(Candidate {
-        path: path.to_owned(),
-        format,
-        evidence: vec![evidence],
-        files: vec![StoreFile { path: path.to_owned(), size_bytes }],
-        unreadable,
-    })
+    match content {
+        Content::Store(format, evidence) => {
+            Some(Candidate::of_file(path, size_bytes, *format, evidence.clone()))
+        }
+        Content::Unreadable(format, reason) => {
+            let store = Candidate::of_file(path, size_bytes, *format, reason.clone());
+            Some(Candidate { unreadable: Some(reason.clone()), ..store })
+        }
+        _ => None,
+    }
 }
 
 /// The store whose files are in `dir`; `None` if this directory is not a store.
@@ -355,7 +378,7 @@ pub(super) fn directory_store(fs: &dyn Fs, dir: &Path) -> Result<Option<Candidat
     let mut unread: Option<Candidate> = None;
     for format in Format::ALL {
         // The files of Pebble would pass for those of a damaged RocksDB.
-        let is_pebble = unread.as_ref().is_some_and(|it| it.format == Format::Pebble);
+        let is_pebble = unread.as_ref().is_some_and(|store| store.format == Format::Pebble);
         if is_pebble && format == Format::RocksDb {
             continue;
         }
