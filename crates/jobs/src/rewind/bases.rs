@@ -1,4 +1,10 @@
-//! Opens the bases of a rewind. A rebuild does without those that are damaged or of another history.
+//! Opens the bases of a rewind, and decides what an unusable base means. A base is unusable if it
+//! cannot be opened, or if [`join`] refuses it because it has another history.
+//!
+//! - In an operator's rewind ([`Purpose::Undo`]), any unusable base is an error.
+//! - For every other purpose, the bases are tried newest first, each together with those already
+//!   accepted, and an unusable base is left out.
+//! - If that leaves a [`Purpose::SoleVoter`] with none of its bases, the first error is returned.
 
 use std::cmp::Reverse;
 
@@ -11,7 +17,7 @@ use crate::store::StoreError;
 use crate::store::servers::keys::Scratch;
 use crate::vfs::Clock;
 
-/// Joins the logs, and refuses a base that contradicts the node.
+/// Joins the logs, tries to prove the states of the bases, and refuses a base of another history.
 pub(super) fn join<'s>(
     own: &'s Input,
     bases: &'s [Input],
@@ -26,6 +32,8 @@ pub(super) fn join<'s>(
 }
 
 impl Request {
+    /// Returns the bases to join. For [`Purpose::Undo`] they are only opened here, and the
+    /// caller's [`join`] checks their history.
     pub(super) fn open_bases(
         &self,
         own: &Input,
@@ -33,19 +41,19 @@ impl Request {
         scratch: &Scratch,
         observer: &mut dyn Observer,
     ) -> Result<Vec<Input>, Error> {
-        let open = |path: &std::path::PathBuf| {
+        let opened = self.bases.iter().map(|path| {
             let mut base = Input::open(&scratch.fs, clock, path, self.opening(), observer)?;
             if self.purpose == Purpose::Recovery {
                 base.drop_replaced_entries()?;
             }
             Ok(base)
-        };
-        let opened = self.bases.iter().map(open);
+        });
         if self.purpose == Purpose::Undo {
             return opened.collect();
         }
+
         let mut opened = Vec::from_iter(opened);
-        // An older base may reach the node only through a newer one.
+        // An older base may reach the node only through a newer one. The errors sort last.
         opened.sort_by_key(|base| Reverse(base.as_ref().ok().map(Input::last)));
         let mut usable = Vec::new();
         let mut first_error = None;

@@ -1,4 +1,5 @@
-//! Steps between indexes. No log reaches the largest number, and index 0 stands for "before every entry".
+//! Saturating steps between indexes. No log reaches the largest number, and index 0
+//! stands for "before every entry".
 
 use crate::model::{IndexRange, LogIndex};
 

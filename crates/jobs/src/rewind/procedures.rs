@@ -1,4 +1,4 @@
-//! The steps after a rewind.
+//! The steps that the operator takes after a rewind.
 
 use std::path::Path;
 
@@ -9,12 +9,13 @@ use crate::rewind::{Plan, Rewound};
 use crate::store::quoted_path;
 use crate::store::servers::undo::Deletion;
 
-/// More namespaces come back in one step.
+/// Up to this many namespaces get a step each. If there are more, one step restores them all.
 const SEPARATE_STEPS_MAX: usize = 5;
 
 /// Sets the steps for the new directory `out`. `apply` is the command that installs it in the node.
 pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, apply: Option<String>) {
-    let (steps, last) = (Procedure::new("rewind", Loss::LaterWrites), plan.last);
+    let mut steps = Procedure::new("rewind", Loss::LaterWrites);
+    let last = plan.last;
     if rewound.needs_stop {
         let stale = format!(
             "This copy is missing every write after entry {last}, and the server may still be \
@@ -41,13 +42,16 @@ pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, appl
              stopped, replace the old files with the new files (the old files are kept). {loss}"
         ),
     };
-    let first = plan.skipped.map(|index| format!(
-        "do not start any node yet: skip entry {index} in the same way on every stopped node that \
-         has it. If the skip is refused on any node, do not replace any files"
-    ));
-    let warning = plan.skipped.and(plan.undo.warning_about_skip);
-    let steps =
-        first.as_deref().into_iter().chain(warning).fold(steps, |steps, it| steps.step(it, []));
+    if let Some(index) = plan.skipped {
+        let first = format!(
+            "do not start any node yet: skip entry {index} in the same way on every stopped node \
+             that has it. If the skip is refused on any node, do not replace any files"
+        );
+        steps = steps.step(&first, []);
+        if let Some(warning) = plan.undo.warning_about_skip {
+            steps = steps.step(warning, []);
+        }
+    }
     rewound.apply_step = apply.is_some().then_some(steps.steps.len());
     let steps = steps.step(&install, Vec::from_iter(apply.map(Word::Shell)));
     rewound.steps = match plan.skipped {
@@ -94,8 +98,9 @@ pub(super) fn copy_back(plan: &Plan<'_>) -> Vec<ProcedureStep> {
 
 /// For a copy that runs beside the cluster.
 fn steps_for_copy(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path) -> Vec<ProcedureStep> {
-    let (steps, name, undo) =
-        (Procedure::new("rewind", Loss::LaterWrites), plan.server.name, plan.undo);
+    let mut steps = Procedure::new("rewind", Loss::LaterWrites);
+    let name = plan.server.name;
+    let undo = plan.undo;
     let id = rewound.member.as_ref().map_or(String::new(), |id| format!(", as the member {id}"));
     let start = format!(
         "start {name} on {}{id}. It runs as a single-node cluster. Wait until it is the leader: \
@@ -103,31 +108,31 @@ fn steps_for_copy(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path) -> Vec<Pro
          API, and CLUSTER to the URL of the original cluster",
         out.display()
     );
-    let undone: Vec<Deletion> =
-        plan.deletions.iter().filter(|it| it.begins > plan.last).cloned().collect();
-    // The copy may have been started by then.
-    let source = format!("{} --live", quoted_path(out));
-    let exports_keys = exports_keys(plan);
-    let steps = if exports_keys { restore_keys(steps, &source, &undone) } else { steps };
-    // The last of these steps overwrites a key.
-    rewound.first_alternative = steps.steps.len().checked_sub(1);
-    let only_for_cluster =
-        exports_keys.then_some("you need to start the copy only for the following steps");
-    let sentences =
-        [only_for_cluster, Some(undo.isolate), undo.warning_about_copy, Some(start.as_str())];
-    let mut steps =
-        sentences.into_iter().flatten().fold(steps, |steps, it| steps.step(it, [])).steps;
+    if exports_keys(plan) {
+        let undone = plan.deletions.iter().filter(|deletion| deletion.begins > plan.last);
+        // The copy may have been started by the time of the export.
+        steps = restore_keys(steps, &format!("{} --live", quoted_path(out)), undone);
+        // The last of these steps overwrites a key.
+        rewound.first_alternative = steps.steps.len().checked_sub(1);
+        steps = steps.step("you need to start the copy only for the following steps", []);
+    }
+    steps = steps.step(undo.isolate, []);
+    if let Some(warning) = undo.warning_about_copy {
+        steps = steps.step(warning, []);
+    }
+    let mut steps = steps.step(&start, []).steps;
     steps.extend((undo.take_back)());
     steps
 }
 
-/// The steps that take keys back from the history in the node's own database.
+/// The steps that restore keys from the history in the node's own database.
 pub(super) fn from_history(
     node: &Input,
     cut: LogIndex,
     deletions: &[Deletion],
 ) -> Vec<ProcedureStep> {
-    let (mut steps, name) = (Procedure::new("rewind", Loss::Nothing), quoted_path(&node.name));
+    let mut steps = Procedure::new("rewind", Loss::Nothing);
+    let name = quoted_path(&node.name);
     if !node.is_backup {
         let save = "the next compaction discards that history, under Kubernetes within five \
             minutes: back up the node immediately. If the history is gone when you run the later \
@@ -135,9 +140,7 @@ pub(super) fn from_history(
         let backup = format!("raftlog backup --live {name} ");
         steps = steps.step(save, [Word::Shell(backup), Word::Unused(node.name.clone(), ".tar.gz")]);
     }
-    let (half_done, undone): (Vec<Deletion>, Vec<Deletion>) =
-        deletions.iter().cloned().partition(|it| it.begins < cut);
-    for Deletion { begins, what, .. } in half_done {
+    for Deletion { begins, what, .. } in deletions.iter().filter(|deletion| deletion.begins < cut) {
         steps = steps.step(
             &format!(
                 "the deletion of {what} begins earlier: run the command again with --before \
@@ -147,19 +150,34 @@ pub(super) fn from_history(
         );
     }
     let live = if node.is_backup { "" } else { " --live" };
-    restore_keys(steps, &format!("{name}{live} --before {cut}"), &undone).steps
+    let undone = deletions.iter().filter(|deletion| deletion.begins >= cut);
+    restore_keys(steps, &format!("{name}{live} --before {cut}"), undone).steps
 }
 
-/// Adds the steps that export keys from `source`, which is a quoted path with its flags, and run the script.
-fn restore_keys(mut steps: Procedure, source: &str, undone: &[Deletion]) -> Procedure {
+/// Adds the steps that export keys from `source`, which is a quoted path with its flags, and run
+/// the script.
+fn restore_keys<'d>(
+    mut steps: Procedure,
+    source: &str,
+    undone: impl Iterator<Item = &'d Deletion>,
+) -> Procedure {
     let run = |selection: &str| {
         let export = format!("raftlog export {source} {selection} --output script");
         [Word::Shell(format!("{export} > restore.sh && sh restore.sh"))]
     };
-    let namespaces: Vec<&Deletion> = undone.iter().filter(|it| it.scope.is_some()).collect();
-    let later_cut = |it: &&Deletion| format!("--before {} for {}", it.begins, it.what);
-    let later_cuts: Vec<String> =
-        namespaces.iter().filter(|it| it.has_changed).map(later_cut).collect();
+    let mut names = Vec::new();
+    let mut later_cuts = Vec::new();
+    for Deletion { begins, what, scope, has_changed } in undone {
+        let Some(namespace) = scope else { continue };
+        if *has_changed {
+            later_cuts.push(format!("--before {begins} for {what}"));
+        }
+        // The rewind point was chosen for the first namespace. Another one that has changed since
+        // is not offered, because its outdated keys would then block the restore of the right ones.
+        if names.is_empty() || !has_changed {
+            names.push(namespace.as_str());
+        }
+    }
     if !later_cuts.is_empty() {
         let say = format!(
             "Some namespaces were modified between the rewind point and their deletion, and would \
@@ -169,9 +187,6 @@ fn restore_keys(mut steps: Procedure, source: &str, undone: &[Deletion]) -> Proc
         );
         steps = steps.step(&say, []);
     }
-    // The cut was chosen for the first. An older state of another, once it is back, would keep the right one out.
-    let offered = namespaces.iter().enumerate().filter(|(at, it)| *at == 0 || !it.has_changed);
-    let names: Vec<&str> = offered.filter_map(|(_, it)| it.scope.as_deref()).collect();
     for names in names.chunks(if names.len() <= SEPARATE_STEPS_MAX { 1 } else { names.len() }) {
         let say = format!(
             "to restore the namespace{} {}, wait until the deletion has finished, and stop \

@@ -1,4 +1,4 @@
-//! Finds the entry before which a log is cut for a time.
+//! Finds the rewind point for a time.
 
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::UtcTime;
@@ -8,14 +8,17 @@ use crate::rewind::indexes::previous;
 use crate::rewind::plan::refuse_replaced;
 use crate::rewind::{Error, Refusal};
 
-/// The first entry that was appended after `time`. A time outside the log is most likely in the wrong zone.
+/// The first entry that was appended after `time`. A time outside the log is refused, because it is
+/// most likely in the wrong time zone.
 pub(crate) fn first_after(
     chain: &Chain<'_>,
     time: UtcTime,
     observer: &mut dyn Observer,
 ) -> Result<LogIndex, Error> {
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
-    let (mut earlier, mut later) = (None, None);
+    // The latest timestamp up to `time`, and the first entry with a later timestamp.
+    let mut earlier = None;
+    let mut later = None;
     for entry in chain.entries(Some(IndexRange::ALL)) {
         let entry = entry?;
         meter.entry(entry.payload_bytes().len() as u64, observer)?;

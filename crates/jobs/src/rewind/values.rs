@@ -1,4 +1,4 @@
-//! Reads a value from the place that its record names.
+//! Reads a value from the state file or the entry to which its record points.
 
 use std::cell::RefCell;
 use std::io;
@@ -13,7 +13,8 @@ use crate::store::servers::decoders::Decoder;
 use crate::store::servers::keys::{Record, StateFile, Value};
 use crate::vfs::{OpenMode, VfsFile, read_exact_at};
 
-/// The chunks of a request are joined up to this size. By default, no server accepts a twentieth of it.
+/// The chunks of a request are joined up to this size. By default, no server accepts a twentieth of
+/// it.
 pub(crate) const JOINED_BYTES_MAX: usize = 32 << 20;
 
 struct OpenState {
@@ -26,7 +27,8 @@ pub(crate) struct Values {
     /// The offsets of each file follow those of the previous file.
     states: Vec<OpenState>,
     pub decoder: Option<&'static Decoder>,
-    /// The command that was read last. Keys that are next to each other were often written together.
+    /// The command that was read last. Keys that are next to each other were often written
+    /// together.
     command: RefCell<(LogIndex, Vec<u8>)>,
 }
 
@@ -36,21 +38,19 @@ impl Values {
     }
 
     /// Returns the offsets under which the bytes of this file are found.
-    pub fn add_state(
-        &mut self,
-        StateFile { fs, path }: &StateFile,
-    ) -> Result<Range<u64>, StoreError> {
+    pub fn add_state(&mut self, state: &StateFile) -> Result<Range<u64>, StoreError> {
+        let StateFile { fs, path } = state;
         let failed = |error| IoError::new("open", path, error);
         let file = fs.open(path, OpenMode::Read).map_err(failed)?;
-        let start = self.states.last().map_or(0, |it| it.offsets.end);
+        let start = self.states.last().map_or(0, |last| last.offsets.end);
         let offsets = start..start.saturating_add(file.size().map_err(failed)?);
         self.states.push(OpenState { file, path: path.clone(), offsets: offsets.clone() });
         Ok(offsets)
     }
 
-    /// Saves the search for `entry`, if its values are read next.
+    /// Caches `entry`, so that reading its values next does not search the log for it.
     pub fn keep(&self, entry: &Entry) {
-        if self.decoder.and_then(|it| it.chunk(entry)).is_none() {
+        if self.decoder.and_then(|decoder| decoder.chunk(entry)).is_none() {
             self.command.replace((entry.index, entry.payload_bytes().to_vec()));
         }
     }
@@ -64,8 +64,8 @@ impl Values {
         match &record.value {
             Value::Bytes(bytes) => Ok(bytes.clone()),
             Value::InState(offset) => {
-                let state = self.states.iter().rfind(|it| it.offsets.start <= *offset);
-                let state = state.filter(|it| record.size_bytes <= it.offsets.end);
+                let state = self.states.iter().rfind(|state| state.offsets.start <= *offset);
+                let state = state.filter(|state| record.size_bytes <= state.offsets.end);
                 let OpenState { file, path, offsets } = state.ok_or_else(gone)?;
                 let offset = offset - offsets.start;
                 let mut bytes = vec![0; size(record.size_bytes)];
@@ -78,8 +78,10 @@ impl Values {
                 if command.0 != *index {
                     *command = (*index, self.command_at(chain, *index)?.ok_or_else(gone)?);
                 }
-                let value =
-                    command.1.get(size(*offset)..).and_then(|it| it.get(..size(record.size_bytes)));
+                let value = command
+                    .1
+                    .get(size(*offset)..)
+                    .and_then(|rest| rest.get(..size(record.size_bytes)));
                 value.map(<[u8]>::to_vec).ok_or_else(gone)
             }
         }
@@ -92,9 +94,14 @@ impl Values {
     ) -> Result<Option<Vec<u8>>, StoreError> {
         let Some(entry) = chain.entry(index)? else { return Ok(None) };
         let read = |index| chain.entry(index).ok()?;
-        Ok(match self.decoder.and_then(|it| Joined::of(&entry, it, &read, JOINED_BYTES_MAX)) {
-            Some(joined) => joined.payload,
-            None => Some(entry.payload_bytes().to_vec()),
-        })
+        Ok(
+            match self
+                .decoder
+                .and_then(|decoder| Joined::of(&entry, decoder, &read, JOINED_BYTES_MAX))
+            {
+                Some(joined) => joined.payload,
+                None => Some(entry.payload_bytes().to_vec()),
+            },
+        )
     }
 }

@@ -1,4 +1,4 @@
-//! What speaks against a copy that can be written.
+//! Warns about a result that can be written, but may not be what the operator wants.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -39,10 +39,11 @@ pub enum WarningKind {
 }
 
 pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
-    let (mut warnings, last) = (Vec::new(), plan.last);
+    let mut warnings = Vec::new();
+    let last = plan.last;
     let keeps_whole_log = last == plan.node().last();
-    // An earlier cut gives these entries up on purpose.
-    if let Some(BeyondLog { source, entries }) = beyond.filter(|_| keeps_whole_log) {
+    // An earlier rewind point gives these entries up on purpose.
+    if keeps_whole_log && let Some(BeyondLog { source, entries }) = beyond {
         let message = format!(
             "the log ends at {last}, but {source} is ahead of it: the copy is missing {}",
             entries.words()
@@ -60,6 +61,7 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
     if let Some(message) = plan.unproven_base() {
         warnings.push(Warning { kind: WarningKind::UnprovenBase, message, before: None });
     }
+    // The other warnings are about the choice of the rewind point for a copy.
     if plan.replaces_node() {
         return warnings;
     }
@@ -68,8 +70,9 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
             format!("no entry is removed: the log ends at {last}, so the copy undoes nothing");
         warnings.push(Warning { kind: WarningKind::NothingLeftOut, message, before: None });
     }
-    for deletion in plan.deletions.iter().filter(|it| it.begins <= last) {
-        let (what, begins) = (&deletion.what, deletion.begins);
+    for deletion in plan.deletions.iter().filter(|deletion| deletion.begins <= last) {
+        let what = &deletion.what;
+        let begins = deletion.begins;
         let message = format!(
             "the deletion of {what} begins at entry {begins}, so part of it has already happened \
              in the copy"
@@ -77,12 +80,12 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
         warnings.push(Warning { kind: WarningKind::InsideDeletion, message, before: Some(begins) });
     }
     // Only some formats record how far a log is committed.
-    let log = plan
-        .node()
-        .summary()
-        .filter(|log| log.state.hard.commit.is_some() && log.is_only_voter() == Some(false));
-    let known = log.and_then(|log| log.committed_index()).map(|it| it.max(plan.state.index));
-    if let Some(committed) = known.filter(|committed| *committed < last) {
+    if let Some(log) = plan.node().summary()
+        && log.state.hard.commit.is_some()
+        && log.is_only_voter() == Some(false)
+        && let Some(committed) = log.committed_index().map(|index| index.max(plan.state.index))
+        && committed < last
+    {
         let message = format!(
             "the node has recorded only the entries up to {committed} as committed, so the copy \
              may contain writes that the cluster never accepted"
