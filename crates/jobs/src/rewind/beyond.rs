@@ -1,4 +1,4 @@
-//! Finds the writes that came after the end of the node's log. No copy has them.
+//! Finds the writes that came after the end of the node's log. The new directory never has them.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -20,15 +20,20 @@ pub struct BeyondLog {
 }
 
 impl BeyondLog {
-    pub(super) fn of(chain: &Chain<'_>) -> Option<BeyondLog> {
-        let (input, entries) = furthest(chain, Input::last_known)?;
+    pub(super) fn of(plan: &Plan<'_>) -> Option<BeyondLog> {
+        // A member gets later entries from its leader.
+        if plan.purpose == Purpose::Member {
+            return None;
+        }
+        let (input, entries) = furthest(plan.chain, Input::last_known)?;
         Some(BeyondLog { source: input.name.to_string_lossy().into_owned(), entries })
     }
 }
 
-/// The source with the highest `end`, if that is after the node's log. The node wins a tie.
+/// The input with the highest `end`, and its entries after the node's log, if it has any. The node
+/// wins a tie.
 fn furthest<'s>(chain: &Chain<'s>, end: fn(&Input) -> LogIndex) -> Option<(&'s Input, IndexRange)> {
-    let input = chain.agreeing.iter().copied().chain([chain.node]).max_by_key(|it| end(it))?;
+    let input = chain.agreeing_and_node().max_by_key(|input| end(input))?;
     Some((input, after(chain.node.last(), end(input))?))
 }
 
@@ -38,15 +43,16 @@ pub(super) fn refuse_loss(plan: &Plan<'_>) -> Result<(), Refusal> {
     // One of several voters may lag, and gets the rest from its leader.
     let is_final =
         plan.replaces_node() && !plan.has_other_voters() && plan.purpose != Purpose::Recovery;
-    match furthest(plan.chain, Input::last_held).filter(|_| is_final) {
-        Some((input, entries)) if std::ptr::eq(input, node) => Err(Refusal::NodeAhead(entries)),
-        Some((base, entries)) => {
-            Err(Refusal::BaseAhead { base: base.name.clone(), entries, is_backup: base.is_backup })
+    if is_final && let Some((input, entries)) = furthest(plan.chain, Input::last_held) {
+        if std::ptr::eq(input, node) {
+            return Err(Refusal::NodeAhead(entries));
         }
-        // A rebuild gives up what cannot be had, but a skip promises to keep all else.
-        None => match after(node.last(), node.last_known()) {
-            Some(entries) if plan.skipped.is_some() => Err(Refusal::NodeAhead(entries)),
-            _ => Ok(()),
-        },
+        let base = input.name.clone();
+        return Err(Refusal::BaseAhead { base, entries, is_backup: input.is_backup });
+    }
+    // A rebuild gives up the writes that cannot be recovered, but a skip promises to keep all others.
+    match after(node.last(), node.last_known()) {
+        Some(entries) if plan.skipped.is_some() => Err(Refusal::NodeAhead(entries)),
+        _ => Ok(()),
     }
 }

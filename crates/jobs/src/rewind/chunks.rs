@@ -1,22 +1,24 @@
-//! Finds the chunks among the entries that the new node applies.
+//! Finds the chunks among the entries that the new node applies. A *chunk* is one of several
+//! entries into which a server has split a large request.
 
 use std::collections::BTreeMap;
 
-use crate::event::{Meter, Observer, Phase};
+use crate::event::Observer;
 use crate::model::{IndexRange, LogIndex};
 use crate::rewind::Error;
 use crate::rewind::chain::Chain;
+use crate::rewind::input::read_each;
 use crate::store::Owner;
 
 /// A request is decoded up to this size, which takes several times as much memory.
 pub(super) const JOINED_BYTES_MAX: usize = 4 << 20;
-/// So many chunks of unfinished requests are followed. The server ignores any others.
+/// At most this many chunks of unfinished requests are tracked. The server ignores any others.
 const UNFINISHED_MAX: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct Survey {
     pub has_chunks: bool,
-    /// The chunks of requests that are still going on at the end, in order.
+    /// The chunks of requests that are not complete at the end of the range, in order.
     pub unfinished: Vec<LogIndex>,
 }
 
@@ -27,23 +29,21 @@ pub(super) fn survey(
     observer: &mut dyn Observer,
 ) -> Result<Survey, Error> {
     let Some(decoder) = server.entries.decoder else { return Ok(Survey::default()) };
-    let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
-    let (mut open, mut term, mut has_chunks) = (BTreeMap::new(), None, false);
-    for entry in chain.entries(range) {
-        let entry = entry?;
-        meter.entry(entry.payload_bytes().len() as u64, observer)?;
+    let mut open = BTreeMap::new();
+    let mut term = None;
+    let mut has_chunks = false;
+    read_each(chain.entries(range), observer, |entry| {
         // A new leader drops the requests that are not complete.
         if term.replace(entry.term) != Some(entry.term) {
             open.clear();
         }
-        let Some(chunk) = decoder.chunk(&entry) else { continue };
+        let Some(chunk) = decoder.chunk(entry) else { return };
         has_chunks = true;
         if chunk.is_last() {
             open.retain(|_, request| *request != chunk.request);
         } else if open.len() < UNFINISHED_MAX {
             open.insert(entry.index, chunk.request);
         }
-    }
-    meter.finish(observer)?;
+    })?;
     Ok(Survey { has_chunks, unfinished: open.into_keys().collect() })
 }

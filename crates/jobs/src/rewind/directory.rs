@@ -1,59 +1,104 @@
 //! Writes the new data directory, and checks it.
+//!
+//! The directory gets the chosen state, the planned entries, and the small files that the server
+//! needs. Unless the node keeps its members, it becomes the only member, and is cut off from its
+//! old cluster. A server with its own layout decides these things itself: see `own_layout`.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
-use crate::archive::BLOCK_BYTES;
 use crate::compare::recover::Peers;
 use crate::copy::BatchWriter;
 use crate::decode::{CONFIGURATION_CODE, lone_configuration};
 use crate::event::{Meter, Observer, Phase};
-use crate::model::bytes::{first_nonzero, set_len};
 use crate::model::{
-    Code, Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Suffrage,
+    Code, Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Severity, Suffrage,
 };
 use crate::node::{EntryVisitor, Evidence, NodeState, Reader, changed_values};
+use crate::rewind::files::{copy_tree, create_dirs, walk, write_file};
 use crate::rewind::indexes::next;
 use crate::rewind::input::{Files, Kind};
 use crate::rewind::{Error, Plan, Refusal, own_layout, saved};
 use crate::store::open::create_sink;
 use crate::store::servers::questions::PeersJson;
 use crate::store::servers::undo::NewNode;
-use crate::store::target::{Target, sync_attributes};
+use crate::store::target::Target;
 use crate::store::{Level, OpenOptions, OpenStore, SinkOptions, unwatched};
-use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner, parent_of};
-
-const NAMES_MAX: usize = 10_000;
+use crate::vfs::{Clock, FileKind, Fs, parent_of};
 
 /// What a new directory gets besides its state and its entries.
 pub(super) enum Directory {
-    /// That of a server on hashicorp/raft, with the id under which it is alone.
+    /// For a server on hashicorp/raft. The id is set if the node becomes the only member.
     Plain(Option<String>, Members),
-    /// That of a server with a layout of its own.
+    /// For a server with its own layout.
     Own(Box<dyn NewNode>),
 }
 
 /// How a node on hashicorp/raft learns its members.
 pub(super) enum Members {
     Unchanged,
-    /// From a `peers.json` with this only one.
+    /// From a `peers.json` that lists only this member.
     File(Server),
-    /// From this entry at the end of its log. A start with a `peers.json` does not join chunks, and panics.
+    /// From this entry at the end of its log. This is for a log with chunks: a server that starts
+    /// with a `peers.json` does not join them, and panics.
     Entry(Box<Entry>),
+}
+
+/// The id under which the node becomes the only member: the operator's `member`, or else the id in
+/// the node's files, or else the id of a sole voter. `known` has the servers of all memberships.
+fn lone_id(
+    plan: &Plan<'_>,
+    node: &NodeState,
+    known: &[&Server],
+    member: Option<&str>,
+) -> Result<String, Refusal> {
+    // The placeholder "ID", if copied from the help, must not become the node's id.
+    let member = member.filter(|id| *id != "ID" || known.iter().any(|server| server.id == *id));
+    if let Some(own) = &node.identity {
+        let is_fixed = own.evidence == Evidence::Files
+            && plan.server.members.id_file.is_some_and(|file| !file.can_be_configured);
+        let id = member.unwrap_or(&own.id);
+        if is_fixed && id != own.id {
+            return Err(Refusal::OtherMember(own.id.clone()));
+        }
+        return Ok(id.to_owned());
+    }
+    if let Some(id) = member {
+        return Ok(id.to_owned());
+    }
+    // A sole voter can only be the one member that its log and its bases have ever listed.
+    let known_ids = BTreeSet::from_iter(known.iter().map(|server| &server.id));
+    if plan.is_sole_voter
+        && known_ids.len() == 1
+        && let Some(id) = known_ids.first()
+    {
+        return Ok(id.to_string());
+    }
+    // Offer the current members, or else all that are known.
+    let current =
+        plan.chain.last_known_membership().map_or(&plan.state.members, |list| &list.servers);
+    let ids = if current.is_empty() {
+        known_ids
+    } else {
+        current.iter().map(|server| &server.id).collect()
+    };
+    Err(Refusal::UnknownMember(ids.into_iter().cloned().collect()))
 }
 
 /// The entry after the last one that makes `own` the only member.
 fn lone_entry(plan: &Plan<'_>, own: &Server) -> Result<Entry, Error> {
     let last = plan.chain.entry(plan.last)?.ok_or(Refusal::NoMember)?;
     let mut entry = Entry::command(next(last.index), last.term, &lone_configuration(own));
-    (entry.kind, entry.kind_code) = (EntryKind::Configuration, Some(CONFIGURATION_CODE));
+    entry.kind = EntryKind::Configuration;
+    entry.kind_code = Some(CONFIGURATION_CODE);
     entry.extra.appended_at = last.extra.appended_at;
     Ok(entry)
 }
 
-/// A list with one new gossip key. The standard library seeds its hashers from the system's random numbers.
+/// A list with one new gossip key. The standard library seeds its hashers from the system's random
+/// numbers.
 fn new_keyring() -> String {
     let seeded = RandomState::new();
     let key: Vec<u8> = (0..4_u8).flat_map(|part| seeded.hash_one(part).to_le_bytes()).collect();
@@ -69,50 +114,29 @@ impl Directory {
     }
 
     fn plain(plan: &Plan<'_>, member: Option<&str>) -> Result<Directory, Error> {
-        let Some((_, node)) = plan.node().log.as_ref().filter(|_| !plan.keeps_members()) else {
-            return Ok(Directory::Plain(None, Members::Unchanged));
+        let node = match plan.node().checked() {
+            Some(node) if !plan.keeps_members() => node,
+            _ => return Ok(Directory::Plain(None, Members::Unchanged)),
         };
-        let named_by = plan.chain.log_with_members();
-        let lists = node
-            .logs
-            .iter()
-            .chain(named_by)
-            .flat_map(|log| log.membership.iter().chain(&log.earlier));
-        let known: Vec<&Server> =
-            lists.flat_map(|it| &it.servers).chain(&plan.state.members).collect();
-        let current = named_by.and_then(|log| log.last_known_membership());
+        let logs = node.logs.iter().chain(plan.chain.log_with_members());
+        let lists = logs.flat_map(|log| log.membership.iter().chain(&log.earlier));
+        let known = Vec::from_iter(lists.flat_map(|list| &list.servers).chain(&plan.state.members));
         let any = known.first().ok_or(Refusal::NoMember)?;
-        let ids = || {
-            let servers = current.map_or(&plan.state.members[..], |it| &it.servers[..]);
-            let servers = if servers.is_empty() { known.clone() } else { servers.iter().collect() };
-            let ids: BTreeSet<String> = servers.into_iter().map(|it| it.id.clone()).collect();
-            ids.into_iter().collect()
+        let id = lone_id(plan, node, &known, member)?;
+
+        // A sole voter never dials its own address, so under a new id any address will do.
+        let address = known.iter().find(|server| server.id == id).unwrap_or(any).address.clone();
+        let own = Server { id: id.clone(), address, suffrage: Suffrage::Voter };
+        // Entries from the log of a base may list members that the node has forgotten.
+        let has_only_own_entries = plan.node().first() <= next(plan.begins_after());
+        let members = if has_only_own_entries && known.iter().all(|server| server.id == id) {
+            Members::Unchanged
+        } else if plan.has_chunks {
+            Members::Entry(Box::new(lone_entry(plan, &own)?))
+        } else {
+            Members::File(own)
         };
-        // Copied from the help, this word would become the node's id.
-        let member = member.filter(|id| *id != "ID" || known.iter().any(|it| it.id == *id));
-        let is_fixed = plan.server.members.id_file.is_some_and(|file| !file.can_be_configured);
-        let fixed = node.identity.as_ref().filter(|it| is_fixed && it.evidence == Evidence::Files);
-        if let Some(own) = fixed.filter(|own| member.is_some_and(|it| it != own.id)) {
-            return Err(Refusal::OtherMember(own.id.clone()).into());
-        }
-        let id = member.or(node.identity.as_ref().map(|identity| identity.id.as_str()));
-        // A sole voter can only be the one member that its log and its bases have ever listed.
-        let is_only_member = plan.is_sole_voter && known.iter().all(|server| server.id == any.id);
-        let id = id.or(is_only_member.then_some(any.id.as_str()));
-        let id = id.ok_or_else(|| Refusal::UnknownMember(ids()))?;
-        // A lone voter never dials its own address, so under a new id any address will do.
-        let own = known.iter().find(|it| it.id == id).unwrap_or(any);
-        // The log of a base may have members that the node has forgotten.
-        let is_alone =
-            known.iter().all(|it| it.id == id) && plan.node().first() <= next(plan.after);
-        let own =
-            Server { id: id.to_owned(), address: own.address.clone(), suffrage: Suffrage::Voter };
-        let members = match (is_alone, plan.has_chunks) {
-            (true, _) => Members::Unchanged,
-            (false, false) => Members::File(own),
-            (false, true) => Members::Entry(Box::new(lone_entry(plan, &own)?)),
-        };
-        Ok(Directory::Plain(Some(id.to_owned()), members))
+        Ok(Directory::Plain(Some(id), members))
     }
 
     pub fn member(&self) -> Option<String> {
@@ -134,7 +158,8 @@ impl Directory {
     pub fn write(
         &self,
         plan: &Plan<'_>,
-        (fs, top): (&Arc<dyn Fs>, &Path),
+        fs: &Arc<dyn Fs>,
+        top: &Path,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
         let opened = plan.node().opened().ok_or(Error::OtherServer)?;
@@ -148,35 +173,29 @@ impl Directory {
         create_dirs(fs.as_ref(), parent_of(&log))?;
         match self {
             Directory::Own(node) => {
-                own_layout::write(node.as_ref(), plan, (fs.as_ref(), &log), observer)?
+                own_layout::write(node.as_ref(), plan, fs.as_ref(), &log, observer)?
             }
             Directory::Plain(_, members) => {
                 write_state(plan, fs.as_ref(), &log, observer)?;
-                write_log(
-                    plan,
-                    self.added(),
-                    opened,
-                    Target::check(Arc::clone(fs), &log, false)?,
-                    observer,
-                )?;
+                let target = Target::check(Arc::clone(fs), &log, false)?;
+                write_log(plan, self.added(), opened, target, observer)?;
                 carry_over(plan, store, fs.as_ref(), &log, observer)?;
-                if let (Members::File(own), Some(file)) = (members, plan.server.files.peers) {
+                if let Members::File(own) = members
+                    && let Some(file) = plan.server.files.peers
+                {
                     let dir = plan.server.peers_dir(&log);
-                    let peers = Peers::of(
-                        &dir.clone(),
-                        &PeersJson { dir, needs_info: file.needs_info, members: vec![own.clone()] },
-                    );
-                    let files = peers.files(fs.as_ref());
-                    files.into_iter().try_for_each(|(path, text)| {
-                        write_file(fs.as_ref(), path, text.as_bytes())
-                    })?;
+                    let json =
+                        PeersJson { dir, needs_info: file.needs_info, members: vec![own.clone()] };
+                    for (path, text) in Peers::of(&json.dir, &json).files(fs.as_ref()) {
+                        write_file(fs.as_ref(), path, text.as_bytes())?;
+                    }
                 }
             }
         }
-        for (dir, _) in
-            walk(fs.as_ref(), top)?.iter().filter(|(_, found)| found.kind == FileKind::Dir)
-        {
-            fs.sync_dir(dir).map_err(|error| IoError::new("sync", dir, error))?;
+        for (path, found) in walk(fs.as_ref(), top)? {
+            if found.kind == FileKind::Dir {
+                fs.sync_dir(&path).map_err(|error| IoError::new("sync", &path, error))?;
+            }
         }
         Ok(())
     }
@@ -185,7 +204,8 @@ impl Directory {
     pub fn check(
         &self,
         plan: &Plan<'_>,
-        (fs, top): (&Arc<dyn Fs>, &Path),
+        fs: &Arc<dyn Fs>,
+        top: &Path,
         clock: &dyn Clock,
         observer: &mut dyn Observer,
     ) -> Result<Findings, Error> {
@@ -194,14 +214,11 @@ impl Directory {
         let start = opened.store.state(&GroupId::Unnamed)?.compacted.map(|id| id.index);
         let planned = plan.entries().chain(self.added().iter().cloned().map(Ok));
         let mut planned =
-            planned.skip_while(|entry| entry.as_ref().is_ok_and(|it| Some(it.index) <= start));
+            planned.skip_while(|read| read.as_ref().is_ok_and(|entry| Some(entry.index) <= start));
         let mut wrong = None;
         let mut compare = |found: &Entry| {
-            let is_same = |it: &Entry| {
-                (it.id(), it.kind, it.payload_bytes())
-                    == (found.id(), found.kind, found.payload_bytes())
-            };
-            if !planned.next().is_some_and(|it| it.as_ref().is_ok_and(is_same)) {
+            let is_as_planned = matches!(planned.next(), Some(Ok(entry)) if is_same(&entry, found));
+            if !is_as_planned {
                 wrong.get_or_insert(found.index);
             }
         };
@@ -217,16 +234,19 @@ impl Directory {
             observer,
         )?;
         meter.finish(observer)?;
-        // This is the check of the requests that `verify` makes. With a state file it compares values instead.
+        // Check the requests as `verify` does. For a server with a state file, `verify` compares
+        // values instead.
         if plan.server.files.state_file.is_none() {
             let mut found = changed_values((&opened).into(), &log, observer)?;
             // A key file that the node lacks is no fault of the new log, and can be added later.
-            if let Some(lack) = found.as_mut().filter(|it| it.code == Code::REFUSED_DATA) {
-                lack.severity = crate::model::Severity::Warning;
+            if let Some(finding) = &mut found
+                && finding.code == Code::REFUSED_DATA
+            {
+                finding.severity = Severity::Warning;
             }
             reader.rule_findings.extend(found);
         }
-        let node: NodeState = reader.into_node(vec![log]);
+        let node = reader.into_node(vec![log]);
         if let Some(index) = wrong.or(planned.next().transpose()?.map(|entry| entry.index)) {
             return Err(Error::Mismatch(format!("entry {index} differs")));
         }
@@ -234,14 +254,17 @@ impl Directory {
         if let Some(error) = findings.iter().find(|finding| finding.is_error()) {
             return Err(Error::Mismatch(error.to_string()));
         }
-        // They would name the temporary directory.
-        findings.update(|finding| (finding.place, finding.advice) = (None, None));
-        Ok(findings
-            .iter()
-            .filter(|it| it.severity > crate::model::Severity::Info)
-            .cloned()
-            .collect())
+        // The place and the advice would refer to the temporary directory.
+        findings.update(|finding| {
+            finding.place = None;
+            finding.advice = None;
+        });
+        Ok(findings.iter().filter(|finding| finding.severity > Severity::Info).cloned().collect())
     }
+}
+
+fn is_same(one: &Entry, other: &Entry) -> bool {
+    one.id() == other.id() && one.kind == other.kind && one.payload_bytes() == other.payload_bytes()
 }
 
 fn write_state(
@@ -261,7 +284,7 @@ fn write_state(
         (_, file) => {
             let Files { fs: from, path, .. } = files;
             let to = file.unwrap_or_else(|| snapshots.join(path.file_name().unwrap_or_default()));
-            copy_tree((from.as_ref(), path), (fs, &to), observer)
+            copy_tree(from.as_ref(), path, fs, &to, observer)
         }
     }
 }
@@ -273,8 +296,11 @@ fn write_log(
     target: Target,
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
-    let (page_bytes, segment_bytes) = (node.store.page_bytes(), node.store.segment_bytes());
-    let options = SinkOptions { page_bytes, segment_bytes, ..SinkOptions::default() };
+    let options = SinkOptions {
+        page_bytes: node.store.page_bytes(),
+        segment_bytes: node.store.segment_bytes(),
+        ..SinkOptions::default()
+    };
     let mut sink = create_sink(node.description.format, target, &options)?;
     let state = LogState { snapshot: None, compacted: None, ..plan.log_state()? };
     sink.begin_group(&GroupId::Unnamed, &state)?;
@@ -291,8 +317,8 @@ fn write_log(
     Ok(())
 }
 
-/// Copies the small files that the node needs. A copy that is to be alone forgets where the others are,
-/// and gets a gossip key that they lack, also if they have none.
+/// Copies the small files that the node needs. A node that becomes the only member gets empty lists
+/// of peers, and a new gossip key even if the cluster has none, so that it cannot join the others.
 fn carry_over(
     plan: &Plan<'_>,
     store: &Path,
@@ -300,10 +326,11 @@ fn carry_over(
     log: &Path,
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
-    let (from, undo) = (plan.node().fs.as_ref(), plan.undo);
+    let from = plan.node().fs.as_ref();
+    let undo = plan.undo;
     let [old, new] = [store, log].map(|log| plan.server.peers_dir(log).join("peers.json"));
     if plan.keeps_members() && from.metadata(&old).is_ok() {
-        copy_tree((from, &old), (fs, &new), observer)?;
+        copy_tree(from, &old, fs, &new, observer)?;
     }
     let keyring = new_keyring();
     for name in undo.carried.iter().chain(undo.peer_lists).chain(undo.keyrings) {
@@ -317,122 +344,9 @@ fn carry_over(
             if is_forgotten {
                 write_file(fs, &new, &[])?
             } else {
-                copy_tree((from, &old), (fs, &new), observer)?
+                copy_tree(from, &old, fs, &new, observer)?
             }
         }
     }
     Ok(())
-}
-
-/// Gives everything the owner of the node's log, as far as this process may, and hides it from all but
-/// the group with which that log is shared. Returns that owner if the process may not.
-pub(super) fn hand_over(
-    plan: &Plan<'_>,
-    fs: &dyn Fs,
-    top: &Path,
-) -> Result<Option<Owner>, IoError> {
-    let (owner, mut missing) = (plan.node().owner(), None);
-    let own = fs.metadata(top).map_err(|error| IoError::new("access", top, error))?;
-    let group_bits = plan.node().shared_group_bits();
-    for (path, found) in walk(fs, top)?.into_iter().chain([(top.to_owned(), own)]) {
-        let is_dir = found.kind == FileKind::Dir;
-        let mode = if is_dir { 0o700 } else { 0o600 };
-        // Whoever may read the files may also enter their directories.
-        let may_enter = if is_dir { (group_bits & 0o040) >> 2 } else { 0 };
-        let shared_mode = mode | group_bits | may_enter;
-        if found.mode == shared_mode && owner.is_none_or(|owner| owner == found.owner) {
-            continue;
-        }
-        if owner.is_none_or(|owner| fs.hand_over(&path, owner, shared_mode).is_err()) {
-            missing = missing.or(owner.filter(|owner| *owner != found.owner));
-            fs.set_attributes(&path, mode, found.modified_unix_ns)
-                .map_err(|error| IoError::new("set the mode of", &path, error))?;
-        }
-        sync_attributes(fs, &path, found.kind)
-            .map_err(|error| IoError::new("sync", &path, error))?;
-    }
-    Ok(missing)
-}
-
-pub(super) fn walk(
-    fs: &dyn Fs,
-    dir: &Path,
-) -> Result<Vec<(PathBuf, crate::vfs::Metadata)>, IoError> {
-    fs.walk(dir, NAMES_MAX).map_err(|error| IoError::new("list", dir, error))
-}
-
-pub(super) fn create_dirs(fs: &dyn Fs, dir: &Path) -> Result<(), IoError> {
-    let missing: Vec<&Path> = dir
-        .ancestors()
-        .take_while(|it| !it.as_os_str().is_empty() && fs.metadata(it).is_err())
-        .collect();
-    missing
-        .into_iter()
-        .rev()
-        .try_for_each(|dir| fs.create_dir(dir).map_err(|error| IoError::new("create", dir, error)))
-}
-
-pub(super) fn write_file(fs: &dyn Fs, path: &Path, bytes: &[u8]) -> Result<(), IoError> {
-    let written = fs
-        .open(path, OpenMode::CreateNew)
-        .and_then(|file| file.write_at(0, bytes).and_then(|()| file.sync()));
-    written.map_err(|error| IoError::new("write", path, error))
-}
-
-/// Copies a file, or a directory with its files.
-fn copy_tree(
-    (from, old): (&dyn Fs, &Path),
-    (fs, new): (&dyn Fs, &Path),
-    observer: &mut dyn Observer,
-) -> Result<(), Error> {
-    let found = from.metadata(old).map_err(|error| IoError::new("access", old, error))?;
-    if found.kind == FileKind::File {
-        return copy_file((from, old), (fs, new), found.size_bytes, observer);
-    }
-    create_dirs(fs, new)?;
-    for (path, found) in walk(from, old)? {
-        let new = new.join(path.strip_prefix(old).unwrap_or(&path));
-        match found.kind {
-            FileKind::Dir => create_dirs(fs, &new)?,
-            FileKind::File => copy_file((from, &path), (fs, &new), found.size_bytes, observer)?,
-            FileKind::Link | FileKind::Other => {}
-        }
-    }
-    Ok(())
-}
-
-/// Copies the first `size_bytes` of a file, syncs the copy, and compares it.
-pub(super) fn copy_file(
-    (from, old): (&dyn Fs, &Path),
-    (fs, new): (&dyn Fs, &Path),
-    size_bytes: u64,
-    observer: &mut dyn Observer,
-) -> Result<(), Error> {
-    let (unread, unwritten) =
-        (|error| IoError::new("read", old, error), |error| IoError::new("write", new, error));
-    let source = from.open(old, OpenMode::Read).map_err(unread)?;
-    let copy = fs.open(new, OpenMode::CreateNew).map_err(unwritten)?;
-    copy.set_size(size_bytes).map_err(unwritten)?;
-    let mut meter = Meter::start(Phase::Unpacking, None, None, observer)?;
-    let (mut block, mut again) = (Vec::new(), Vec::new());
-    for at in (0..size_bytes).step_by(BLOCK_BYTES) {
-        let len = usize::try_from(size_bytes - at).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
-        set_len(&mut block, len);
-        set_len(&mut again, len);
-        crate::vfs::read_exact_at(source.as_ref(), at, &mut block).map_err(unread)?;
-        if first_nonzero(&block).is_some() {
-            copy.write_at(at, &block).map_err(unwritten)?;
-            crate::vfs::read_exact_at(copy.as_ref(), at, &mut again).map_err(unwritten)?;
-            if block != again {
-                return Err(Error::Mismatch(format!(
-                    "{} differs from {}",
-                    new.display(),
-                    old.display()
-                )));
-            }
-        }
-        meter.reached(at, observer)?;
-    }
-    copy.sync().map_err(unwritten)?;
-    Ok(meter.finish(observer)?)
 }

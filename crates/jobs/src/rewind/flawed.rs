@@ -1,13 +1,18 @@
 //! Finds the entries that can be read but not applied, and decides which of two copies is intact.
+//!
+//! An entry is *broken* if the server cannot apply it. It is *doubtful* if no known release writes
+//! such an entry, or if a finding suggests that it has changed. The chain treats a broken entry as
+//! a hole. It keeps a doubtful entry, but `states` prefers a state that does not need it.
 
-use crate::event::{Meter, Observer, Phase};
+use crate::event::Observer;
 use crate::model::{Code, Entry, Finding, IndexRange, LogIndex, Severity};
 use crate::rewind::Error;
-use crate::rewind::input::Input;
+use crate::rewind::input::{Input, read_each};
 use crate::store::salvage::{SECTOR_BYTES, add_run};
 use crate::store::servers::Soundness;
 
-/// If a log has more runs of flawed entries, the oldest runs count as one, with the entries between them.
+/// If a log has more runs of flawed entries, the oldest runs count as one, with the entries between
+/// them.
 const RUNS_MAX: usize = 1_000;
 
 /// The entries of one log whose requests are not sound, as ascending runs.
@@ -15,43 +20,45 @@ const RUNS_MAX: usize = 1_000;
 pub(crate) struct Flawed {
     pub broken: Vec<IndexRange>,
     pub doubtful: Vec<IndexRange>,
-    /// The doubtful entries, without those whose only sign is a sector of zeros inside a sound request.
+    /// The doubtful entries, without those whose only sign is a sector of zeros inside a sound
+    /// request.
     pub changed: Vec<IndexRange>,
-    /// The doubtful entries that only the rest of the node gives away, such as one with an unknown key.
+    /// The entries that a finding about the node makes doubtful, such as one with an unknown key.
     reported: Vec<LogIndex>,
-    /// The notes about entries with a sector of zeros. A copy has other offsets, so it does not show them.
+    /// The notes about entries with a sector of zeros. A copy has other offsets, so it does not
+    /// show them.
     pub zeroed: Vec<Finding>,
 }
 
 impl Flawed {
-    /// Also checks the entries that a snapshot covers, because a rewind may start from an earlier state.
+    /// Also checks the entries that a snapshot covers, because a rewind may start from an earlier
+    /// state.
     pub fn of(input: &Input, observer: &mut dyn Observer) -> Result<Flawed, Error> {
         let mut flawed = Flawed::default();
         let Some(check) = input.entry_check else { return Ok(flawed) };
-        let findings = input.log.as_ref().map(|(_, node)| node.findings()).unwrap_or_default();
-        flawed.reported = findings.iter().flat_map(suspects).flatten().collect();
-        let is_zeroed =
-            |it: &&Finding| (it.code, it.severity) == (Code::DAMAGED_DATABASE, Severity::Info);
-        flawed.zeroed = findings.iter().filter(is_zeroed).cloned().collect();
-        let others = findings.iter().filter(|it| !is_zeroed(it));
-        let changed: Vec<LogIndex> = others.flat_map(suspects).flatten().collect();
-        let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
-        for entry in input.parts.iter().flat_map(|part| input.entries(Some(*part))) {
-            let entry = entry?;
-            meter.entry(entry.payload_bytes().len() as u64, observer)?;
-            match check.soundness(&entry) {
-                Soundness::Sound if !flawed.reported.contains(&entry.index) => {}
-                Soundness::Sound if !changed.contains(&entry.index) => {
-                    add_index(&mut flawed.doubtful, entry.index)
-                }
-                Soundness::Sound | Soundness::Doubtful => {
-                    add_index(&mut flawed.doubtful, entry.index);
-                    add_index(&mut flawed.changed, entry.index);
-                }
-                Soundness::Broken => add_index(&mut flawed.broken, entry.index),
+        let findings = input.checked().map(|node| node.findings()).unwrap_or_default();
+        let mut changed = Vec::new();
+        for finding in findings.iter() {
+            let suspects = suspects(finding).into_iter().flatten();
+            flawed.reported.extend(suspects.clone());
+            if finding.code == Code::DAMAGED_DATABASE && finding.severity == Severity::Info {
+                flawed.zeroed.push(finding.clone());
+            } else {
+                changed.extend(suspects);
             }
         }
-        meter.finish(observer)?;
+        let entries = input.parts.iter().flat_map(|part| input.entries(Some(*part)));
+        read_each(entries, observer, |entry| match check.soundness(entry) {
+            Soundness::Sound if !flawed.reported.contains(&entry.index) => {}
+            Soundness::Sound if !changed.contains(&entry.index) => {
+                add_index(&mut flawed.doubtful, entry.index)
+            }
+            Soundness::Sound | Soundness::Doubtful => {
+                add_index(&mut flawed.doubtful, entry.index);
+                add_index(&mut flawed.changed, entry.index);
+            }
+            Soundness::Broken => add_index(&mut flawed.broken, entry.index),
+        })?;
         Ok(flawed)
     }
 }
@@ -91,31 +98,32 @@ pub(super) struct Stored<'s> {
 impl Stored<'_> {
     pub fn soundness(self) -> Soundness {
         let Stored { entry, input } = self;
-        match input.entry_check.map_or(Soundness::Sound, |it| it.soundness(entry)) {
+        match input.entry_check.map_or(Soundness::Sound, |check| check.soundness(entry)) {
             Soundness::Sound if input.flawed.reported.contains(&entry.index) => Soundness::Doubtful,
             own => own,
         }
     }
 }
 
-/// Whether `entry` is what damage may have made of `intact`, which has the same index and time.
-pub(super) fn is_damaged_copy(entry: Stored<'_>, intact: Stored<'_>) -> bool {
-    let (bytes, intact_bytes) = (entry.entry.payload_bytes(), intact.entry.payload_bytes());
-    // A changed length breaks the envelope, and a changed field name leaves no data at all.
+/// Whether damage may have turned `intact` into `copy`. Both have the same index and time.
+pub(super) fn is_damaged_copy(copy: Stored<'_>, intact: Stored<'_>) -> bool {
+    let bytes = copy.entry.payload_bytes();
+    let intact_bytes = intact.entry.payload_bytes();
+    // Damage does not change the size of a request: a changed length breaks the envelope. But a
+    // changed field name leaves no data at all.
     let has_same_size = bytes.len() == intact_bytes.len() || bytes.is_empty();
-    let has_same_request = (entry.entry.kind, bytes) == (intact.entry.kind, intact_bytes);
-    let is_changed = match entry.entry.term == intact.entry.term {
-        true => !has_same_request,
+    let has_same_request = copy.entry.kind == intact.entry.kind && bytes == intact_bytes;
+    let is_changed = if copy.entry.term == intact.entry.term {
+        !has_same_request
+    } else {
         // A client may repeat a request under a new leader, so the log itself must show the damage.
-        false => {
-            has_same_request
-                && !bytes.is_empty()
-                && entry.input.flawed.reported.contains(&entry.entry.index)
-        }
+        has_same_request
+            && !bytes.is_empty()
+            && copy.input.flawed.reported.contains(&copy.entry.index)
     };
     is_changed
         && has_same_size
-        && (entry.soundness() > intact.soundness() || has_lost_sectors(bytes, intact_bytes))
+        && (copy.soundness() > intact.soundness() || has_lost_sectors(bytes, intact_bytes))
 }
 
 /// Whether `bytes` differ from `intact` only in runs of zeros that are at least one sector long.

@@ -1,48 +1,55 @@
-//! Decides whether a base is of the node's history, and refuses one of another.
+//! Decides how far the log of a base has the node's history, and refuses a base of another history.
 //!
-//! An index and a term identify an entry only within one cluster: after a restore, a log begins anew,
-//! with the same numbers. So overlapping entries are compared in full.
-
-use std::path::Path;
+//! 1. The base must be of the same kind of server and the same cluster, and must not begin after
+//!    the node's end ([`refuse_stranger`]).
+//! 2. The entries that both the base and the chain have must be equal ([`compare_logs`]). The
+//!    exceptions are damage, a skipped entry, the first entry, and entries that a later leader has
+//!    replaced. An index and a term identify an entry only within one history, because after a
+//!    restore a log begins again with the same numbers. So the entries are compared in full.
+//! 3. The base's log is trusted up to the last common entry, and sometimes further into a hole of
+//!    the chain ([`last_trusted`]). Without a common entry, it is trusted only if the chain
+//!    directly continues it in the same term ([`continued_end`]). Otherwise the base supplies no
+//!    entries.
+//!
+//! `state_checks` and `proof` judge the states of a base.
 
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
-use crate::rewind::chain::Chain;
+use crate::rewind::chain::{Chain, Link};
 use crate::rewind::flawed::{Stored, is_damaged_copy};
-use crate::rewind::indexes::{after, next, previous};
-use crate::rewind::input::{Files, Input, Kind, State};
-use crate::rewind::{Error, Refusal, saved};
+use crate::rewind::indexes::{next, previous};
+use crate::rewind::input::Input;
+pub(crate) use crate::rewind::state_checks::entries_before_state;
+use crate::rewind::{Error, Refusal};
 use crate::store::salvage::add_run;
 use crate::store::servers::Soundness;
 
-/// So many entries before the end of a saved state are searched for its last write.
-const PROBED_ENTRIES: u64 = 4_096;
-/// So many runs of damaged entries are taken from one base.
+/// At most this many runs of damaged entries are replaced from one base.
 const INTACT_RUNS_MAX: usize = 1_000;
-/// An archive records its time in whole seconds.
-const CLOCK_SLACK_S: i64 = 2;
-const AFTER_RESTORE: &str = "A cluster that was restored from a snapshot may restart at index 1";
+pub(super) const AFTER_RESTORE: &str =
+    "A cluster that was restored from a snapshot may restart at index 1";
 
-/// What the entries show that both a base and the chain have.
+/// The result of comparing the entries that both a base and the chain have.
 #[derive(Default)]
 pub(super) struct Overlap {
-    /// The last one that is the same in both.
+    /// The last entry that is the same in both.
     pub last_common: Option<LogIndex>,
     /// The entries of the chain that a later leader has replaced, as the base shows.
     pub replaced: Option<IndexRange>,
-    /// Whether it is the end of the base that a later leader has replaced.
+    /// Whether a later leader has replaced the last entries of the base instead.
     pub is_base_replaced: bool,
     /// The entries that are damaged in the chain, and intact in the base.
     pub intact: Vec<IndexRange>,
 }
 
-/// How two entries with one index compare.
+/// How the chain's entry and the base's entry with the same index compare.
+#[derive(PartialEq)]
 enum Pair {
     Same,
-    /// One of them is a damaged copy of the other.
-    Damaged {
-        is_own: bool,
-    },
+    /// The chain has a damaged copy of the base's entry.
+    DamagedInChain,
+    /// The base has a damaged copy of the chain's entry, or both copies are broken.
+    DamagedInBase,
     OtherTerm,
     OtherContent,
 }
@@ -51,52 +58,62 @@ fn foreign(base: &Input, why: String) -> Error {
     Refusal::Foreign { base: base.name.clone(), why }.into()
 }
 
-/// The file from which a node was restored counts its entries differently, and so is refused as foreign.
-/// This adds the way to use it.
+/// The saved file from which a node was restored counts its entries differently, and so is refused
+/// as foreign. If `error` may be such a refusal, this adds the step that makes the file usable.
 pub(crate) fn explain_restore(error: Error, node: &Input, bases: &[Input]) -> Error {
     let layout = node.server().and_then(|server| server.operation.undo?.own_layout);
     let may_be_restored = node.reach.needs_state_at > 0;
-    match (error, layout) {
-        (Error::Refused(Refusal::Foreign { base, why }), Some(layout))
-            if may_be_restored && bases.iter().any(|it| it.name == base && it.saved.is_some()) =>
+    match error {
+        Error::Refused(Refusal::Foreign { base, why })
+            if let Some(layout) = layout
+                && may_be_restored
+                && bases.iter().any(|input| input.name == base && input.saved.is_some()) =>
         {
             Refusal::MayPrecedeRestore { base, why, step: layout.restore_again }.into()
         }
-        (error, _) => error,
+        error => error,
     }
 }
 
-/// Refuses a base by what it says of itself.
+/// Refuses a base by its server, its cluster id and its indexes, without reading an entry.
 pub(super) fn refuse_stranger(node: &Input, base: &Input) -> Result<(), Error> {
-    let family =
-        |input: &Input| input.server().filter(|it| it.is_known).map(|it| it.fork_of.unwrap_or(it));
-    let is_same_server = match base.saved {
-        Some(form) => node.server().is_some_and(|own| form.servers().contains(&own)),
-        None => family(base).is_none_or(|it| Some(it) == family(node)),
-    };
-    if !is_same_server {
+    if !may_have_same_server(node, base) {
         return Err(foreign(base, "it belongs to another kind of server".to_owned()));
     }
-    let cluster = |input: &Input| input.log.as_ref().and_then(|(_, node)| node.cluster);
-    if cluster(base).is_some_and(|id| node.log.is_some() && Some(id) != cluster(node)) {
+    if let Some(own) = node.checked()
+        && let Some(other) = base.checked()
+        && other.cluster.is_some()
+        && other.cluster != own.cluster
+    {
         return Err(foreign(base, "it has a different cluster id".to_owned()));
     }
+    let last = node.last();
     let first_entry = base.parts.first().map(|part| part.first());
-    let oldest = base.states.iter().map(|state| state.index).chain(first_entry).min();
-    match oldest.filter(|oldest| *oldest > node.last()) {
-        Some(oldest) => {
-            let last = node.last();
-            let why = format!(
-                "it is at entry {oldest}, and this log ends at {last}. {AFTER_RESTORE}. If it is a \
-                 later copy of this cluster, restore it instead"
-            );
-            Err(foreign(base, why))
-        }
-        None => Ok(()),
+    if let Some(oldest) = base.states.iter().map(|state| state.index).chain(first_entry).min()
+        && oldest > last
+    {
+        let why = format!(
+            "it is at entry {oldest}, and this log ends at {last}. {AFTER_RESTORE}. If it is a \
+             later copy of this cluster, restore it instead"
+        );
+        return Err(foreign(base, why));
     }
+    Ok(())
 }
 
-/// Compares the entries that both have, until the logs part.
+/// A fork counts as its original, and a data directory of an unknown server may belong to any.
+fn may_have_same_server(node: &Input, base: &Input) -> bool {
+    if let Some(form) = base.saved {
+        return node.server().is_some_and(|own| form.servers().contains(&own));
+    }
+    let family = |input: &Input| {
+        let server = input.server().filter(|server| server.is_known)?;
+        Some(server.fork_of.unwrap_or(server))
+    };
+    family(base).is_none() || family(base) == family(node)
+}
+
+/// Compares the entries that both the chain and `base` have, until the logs diverge.
 pub(super) fn compare_logs(
     chain: &Chain<'_>,
     base: &Input,
@@ -104,46 +121,93 @@ pub(super) fn compare_logs(
 ) -> Result<Overlap, Error> {
     let mut overlap = Overlap::default();
     let mut meter = Meter::start(Phase::Comparing, None, None, observer)?;
-    let shared = base.parts.iter().flat_map(|part| {
-        chain.links.iter().map(|link| (link.input, link.range.intersection(*part)))
-    });
-    let pairs = shared.flat_map(|(input, range)| {
-        input.entries(range).zip(base.entries(range)).map(move |pair| (input, pair))
-    });
-    for (input, (own, other)) in pairs {
-        let (own, other) = (own?, other?);
-        meter.entry(own.payload_bytes().len() as u64, observer)?;
-        let has_common_past = overlap.last_common.is_some();
-        let is_committed_in_base = base.states.iter().any(|state| state.index >= own.index);
-        let stored = (Stored { entry: &own, input }, Stored { entry: &other, input: base });
-        match compare(stored, has_common_past) {
-            Pair::Same => overlap.last_common = Some(own.index),
-            // Alone, such a pair does not show that both logs have one history.
-            Pair::Damaged { is_own } => {
-                overlap.last_common = overlap.last_common.and(Some(own.index));
-                if is_own && overlap.intact.len() < INTACT_RUNS_MAX {
-                    add_run(&mut overlap.intact, IndexRange::single(own.index));
+    'compare: for part in &base.parts {
+        for &Link { range, input } in &chain.links {
+            let shared = range.intersection(*part);
+            for (own, other) in input.entries(shared).zip(base.entries(shared)) {
+                let own = Stored { entry: &own?, input };
+                let other = Stored { entry: &other?, input: base };
+                meter.entry(own.entry.payload_bytes().len() as u64, observer)?;
+
+                let index = own.entry.index;
+                let has_common_past = overlap.last_common.is_some();
+                match compare(own, other, has_common_past) {
+                    Pair::Same => overlap.last_common = Some(index),
+                    pair @ (Pair::DamagedInChain | Pair::DamagedInBase) => {
+                        // Alone, such a pair does not show that both logs have one history.
+                        if has_common_past {
+                            overlap.last_common = Some(index);
+                        }
+                        if pair == Pair::DamagedInChain && overlap.intact.len() < INTACT_RUNS_MAX {
+                            add_run(&mut overlap.intact, IndexRange::single(index));
+                        }
+                    }
+                    Pair::OtherTerm if has_common_past && has_later_leader(chain, base, index)? => {
+                        overlap.replaced = rest_of_run(chain, index);
+                        break 'compare;
+                    }
+                    // A leader may have replaced the end of an older log. But an entry that a state
+                    // of the base includes was committed, and cannot have been replaced.
+                    Pair::OtherTerm
+                        if has_common_past
+                            && base.states.iter().all(|state| state.index < index) =>
+                    {
+                        overlap.is_base_replaced = true;
+                        break 'compare;
+                    }
+                    Pair::OtherTerm | Pair::OtherContent => {
+                        return Err(foreign(base, format!("its entry {index} is different")));
+                    }
                 }
-            }
-            Pair::OtherTerm if has_common_past && has_later_leader(chain, base, own.index)? => {
-                overlap.replaced = rest_of_run(chain, own.index);
-                break;
-            }
-            // A leader may have replaced the end of an older log.
-            Pair::OtherTerm if has_common_past && !is_committed_in_base => {
-                overlap.is_base_replaced = true;
-                break;
-            }
-            Pair::OtherTerm | Pair::OtherContent => {
-                return Err(foreign(base, format!("its entry {} is different", own.index)));
             }
         }
     }
     meter.finish(observer)?;
-    if let Some(common) = overlap.last_common.filter(|_| overlap.replaced.is_none()) {
+    if overlap.replaced.is_none()
+        && let Some(common) = overlap.last_common
+    {
         overlap.replaced = replaced_by_state(chain, base, common)?;
     }
     Ok(overlap)
+}
+
+/// `has_common_past` says whether the logs have an earlier entry in common.
+fn compare(in_chain: Stored<'_>, in_base: Stored<'_>, has_common_past: bool) -> Pair {
+    let own = in_chain.entry;
+    let other = in_base.entry;
+    let has_same_time = !times_differ(own, other);
+    if has_same_time && is_damaged_copy(in_chain, in_base) {
+        return Pair::DamagedInChain;
+    }
+    if has_same_time && is_damaged_copy(in_base, in_chain) {
+        return Pair::DamagedInBase;
+    }
+    if own.term != other.term {
+        return Pair::OtherTerm;
+    }
+    let is_equal = has_same_time && own.payload_bytes() == other.payload_bytes();
+    // The nodes of some servers each write their own first entry.
+    let is_founding = own.index == LogIndex(1) && own.kind != EntryKind::Command;
+    // An earlier skip has turned the entry into a no-op in one of the logs.
+    let was_skipped =
+        has_common_past && (own.kind == EntryKind::Noop) != (other.kind == EntryKind::Noop);
+    if is_equal || is_founding || was_skipped {
+        Pair::Same
+    } else if has_same_time
+        && in_chain.soundness() == Soundness::Broken
+        && in_base.soundness() == Soundness::Broken
+    {
+        Pair::DamagedInBase
+    } else {
+        Pair::OtherContent
+    }
+}
+
+/// The leader sets the timestamp of an entry, so it is the same on every node whose format has one.
+fn times_differ(one: &Entry, other: &Entry) -> bool {
+    let Some(one) = one.extra.appended_at.instant() else { return false };
+    let Some(other) = other.extra.appended_at.instant() else { return false };
+    one.unix_seconds != other.unix_seconds || one.nanoseconds != other.nanoseconds
 }
 
 /// The entries of the chain from `first` up to the next hole.
@@ -151,20 +215,19 @@ fn rest_of_run(chain: &Chain<'_>, first: LogIndex) -> Option<IndexRange> {
     IndexRange::new(first, previous(chain.first_missing_after(previous(first))))
 }
 
-/// Whether the entries of `base` from `index` on end in a later term than those of the chain. Raft elects
-/// by that rule. What lies beyond a hole came with a snapshot, and says nothing about these entries.
+/// Whether the entries of `base` from `index` on end in a later term than those of the chain. Raft
+/// elects its leaders by that rule. Entries beyond a hole came with a snapshot, and say nothing
+/// about the entries before the hole.
 fn has_later_leader(chain: &Chain<'_>, base: &Input, index: LogIndex) -> Result<bool, Error> {
-    let own = rest_of_run(chain, index).map(|run| chain.entry(run.last())).transpose()?.flatten();
-    let end = base
-        .parts
-        .iter()
-        .find(|part| part.contains(index))
-        .map(|part| IndexRange::single(part.last()));
-    let other = base.entries(end).next().transpose()?;
-    Ok(other.map(|it| it.term) > own.map(|it| it.term))
+    let own = match rest_of_run(chain, index) {
+        Some(run) => chain.entry(run.last())?,
+        None => None,
+    };
+    let other = base.entry(base.part_with(index).map_or(index, IndexRange::last))?;
+    Ok(other.map(|entry| entry.term) > own.map(|entry| entry.term))
 }
 
-/// The entries after `common`, if a state of `base` ends among them in a later term.
+/// The chain's entries after `common`, if a state of `base` ends among them in a later term.
 fn replaced_by_state(
     chain: &Chain<'_>,
     base: &Input,
@@ -179,146 +242,46 @@ fn replaced_by_state(
     Ok(None)
 }
 
-fn compare((in_chain, in_base): (Stored<'_>, Stored<'_>), has_common_past: bool) -> Pair {
-    let (own, other) = (in_chain.entry, in_base.entry);
-    if !times_differ(own, other) {
-        let is_own = is_damaged_copy(in_chain, in_base);
-        if is_own || is_damaged_copy(in_base, in_chain) {
-            return Pair::Damaged { is_own };
-        }
-    }
-    if own.term != other.term {
-        return Pair::OtherTerm;
-    }
-    let is_equal = own.payload_bytes() == other.payload_bytes() && !times_differ(own, other);
-    // The nodes of some servers each write their own first entry.
-    let is_founding = own.index == LogIndex(1) && own.kind != EntryKind::Command;
-    let is_noop_in_one = (own.kind == EntryKind::Noop) != (other.kind == EntryKind::Noop);
-    let was_skipped = is_noop_in_one && has_common_past;
-    let is_broken = |it: Stored<'_>| it.soundness() == Soundness::Broken;
-    if is_equal || is_founding || was_skipped {
-        Pair::Same
-    } else if is_broken(in_chain) && is_broken(in_base) && !times_differ(own, other) {
-        Pair::Damaged { is_own: false }
-    } else {
-        Pair::OtherContent
-    }
-}
-
-/// The leader stamps an entry, so every node has the same time, unless its format has none.
-fn times_differ(one: &Entry, other: &Entry) -> bool {
-    let time = |entry: &Entry| {
-        entry.extra.appended_at.instant().map(|it| (it.unix_seconds, it.nanoseconds))
-    };
-    time(one).zip(time(other)).is_some_and(|(one, other)| one != other)
-}
-
-/// The last entry of `base`, if the chain goes on just after it in the same term. One leader has then
-/// written both.
-pub(super) fn continued_end(chain: &Chain<'_>, base: &Input) -> Result<Option<LogIndex>, Error> {
-    let Some(end) = base.parts.last().map(|part| part.last()) else { return Ok(None) };
-    let last = base.entries(Some(IndexRange::single(end))).next().transpose()?;
-    let neighbours = last.zip(chain.entry(next(end))?);
-    Ok(neighbours.is_some_and(|(last, following)| last.term == following.term).then_some(end))
-}
-
-/// The last entry of `base`, if it lies in the hole that the chain has after their `common` entry, and the
-/// leader that wrote it also wrote the entry after the hole. A leader never replaces its own entries.
-pub(super) fn end_in_hole(
+/// The last entry that the chain may take from `base`, which is usually their last `common` entry.
+///
+/// If the base's entries continue into a hole of the chain and end there, they are trusted too,
+/// provided that one leader wrote both the last of them and the entry after the hole. A leader
+/// never replaces its own entries.
+pub(super) fn last_trusted(
     chain: &Chain<'_>,
     base: &Input,
     common: LogIndex,
-) -> Result<Option<LogIndex>, Error> {
-    let end = base.parts.iter().find(|part| part.contains(common)).map_or(common, |it| it.last());
-    let beyond = chain.links.iter().map(|link| link.range).find(|range| range.last() > common);
-    let Some(resumes) = beyond.map(|it| it.first()).filter(|first| *first > end) else {
-        return Ok(None);
+) -> Result<LogIndex, Error> {
+    let end = base.part_with(common).map_or(common, IndexRange::last);
+    let Some(link) = chain.links.iter().find(|link| link.range.last() > common) else {
+        return Ok(common);
     };
-    let last = base.entries(Some(IndexRange::single(end))).next().transpose()?;
-    let (Some(before), Some(last), Some(following)) =
-        (chain.entry(common)?, last, chain.entry(resumes)?)
-    else {
-        return Ok(None);
-    };
-    // A copy that was started counts its terms as the original does, so a new term alone proves less.
-    let is_tied = before.term == last.term || next(end) == resumes;
-    Ok((last.term == following.term && is_tied).then_some(end))
-}
-
-/// Refuses the state in `base`, if there is a `contradiction`.
-pub(super) fn refuse_state(
-    chain: &Chain<'_>,
-    base: &Path,
-    contradiction: Option<&str>,
-) -> Result<(), Error> {
-    let Some(why) = contradiction else { return Ok(()) };
-    let refusal =
-        Refusal::Foreign { base: base.to_owned(), why: format!("{why}. {AFTER_RESTORE}") };
-    Err(explain_restore(refusal.into(), chain.node, chain.bases))
-}
-
-/// How the members or the term of a state contradict the log.
-pub(super) fn contradiction(
-    chain: &Chain<'_>,
-    state: &State,
-) -> Result<Option<&'static str>, Error> {
-    if has_other_members(chain, state) {
-        return Ok(Some("it has different members"));
+    let after_hole = link.range.first();
+    if after_hole <= end {
+        return Ok(common);
     }
-    let (last, following) = (chain.entry(state.index)?, chain.entry(next(state.index))?);
-    let has_other_term = state.term.is_some_and(|term| {
-        let ends_otherwise = last.as_ref().is_some_and(|it| it.term != term);
-        let term_would_fall = following.is_some_and(|it| it.term < term);
-        ends_otherwise || term_would_fall
-    });
-    Ok(has_other_term.then_some("its last entry has a different term"))
+    let last = base.entry(end)?;
+    let before = chain.entry(common)?;
+    if let Some(following) = chain.entry(after_hole)?
+        && let Some(before) = before
+        && let Some(last) = last
+        && last.term == following.term
+        // A copy that was started counts its terms as the original does, so a new term alone proves
+        // less. The base must then also fill the whole hole.
+        && (before.term == last.term || next(end) == after_hole)
+    {
+        return Ok(end);
+    }
+    Ok(common)
 }
 
-/// The entries that are searched for the last write of a state that ends at `index`.
-pub(crate) fn entries_before_state(index: LogIndex) -> Option<IndexRange> {
-    after(LogIndex(index.0.saturating_sub(PROBED_ENTRIES)), index)
-}
-
-/// A weaker test than a replay, for a node that has no state to compare with.
-pub(super) fn last_write_differs(
-    chain: &Chain<'_>,
-    state: &State,
-) -> Result<Option<&'static str>, Error> {
-    let last = chain.entry(state.index)?;
-    let without_hole = after(chain.complete_after(state.index), state.index);
-    let probed = entries_before_state(state.index).zip(without_hole);
-    let earlier = chain.entries(probed.and_then(|(probed, present)| probed.intersection(present)));
-    Ok(match &state.files {
-        Some(Files { kind: Kind::SavedStore(store), .. }) => store
-            .contradicts(earlier)?
-            .then_some("its newest key was not written by any entry of this log"),
-        Some(Files { kind: Kind::Archive(saved_s), .. }) if is_later(last.as_ref(), *saved_s) => {
-            Some("it was saved before its last entry was written to this log")
-        }
-        Some(files @ Files { kind: Kind::Archive(_), .. }) => {
-            let has_readable_rows =
-                chain.node.server().is_some_and(|it| it.files.state_file.is_some());
-            let lacks_write = has_readable_rows && saved::lacks_last_write(files, earlier)?;
-            lacks_write
-                .then_some("it does not contain the last write that this log has before its index")
-        }
-        _ => None,
-    })
-}
-
-/// Whether `entry` was appended after an archive was saved. An archive without a time has 0.
-fn is_later(entry: Option<&Entry>, saved_s: u64) -> bool {
-    let appended_s = entry.and_then(|it| it.extra.appended_at.instant()).map(|it| it.unix_seconds);
-    saved_s > 0
-        && appended_s.is_some_and(|it| it.saturating_sub(CLOCK_SLACK_S) > saved_s.cast_signed())
-}
-
-/// Whether both name members, and none of the state's was ever one in the chain.
-fn has_other_members(chain: &Chain<'_>, state: &State) -> bool {
-    let inputs = chain.links.iter().map(|link| link.input).chain([chain.node]);
-    let logs = inputs.filter_map(Input::summary);
-    let lists = logs.flat_map(|log| log.membership.iter().chain(&log.earlier).chain(&log.founders));
-    let known: Vec<&String> = lists.flat_map(|it| &it.servers).map(|server| &server.id).collect();
-    let has_common_member = state.members.iter().any(|it| known.contains(&&it.id));
-    !known.is_empty() && !state.members.is_empty() && !has_common_member
+/// The last entry of `base`, if the chain continues directly after it in the same term. One leader
+/// has then written both entries.
+pub(super) fn continued_end(chain: &Chain<'_>, base: &Input) -> Result<Option<LogIndex>, Error> {
+    let Some(end) = base.parts.last().map(|part| part.last()) else { return Ok(None) };
+    let last = base.entry(end)?;
+    match (last, chain.entry(next(end))?) {
+        (Some(last), Some(following)) if last.term == following.term => Ok(Some(end)),
+        _ => Ok(None),
+    }
 }

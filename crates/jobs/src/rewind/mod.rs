@@ -1,6 +1,53 @@
-//! Writes a new data directory on which a node starts as it was before an entry, or without one entry.
-//! The server itself replays the log: this job only puts an earlier state and the right entries together.
+//! Writes a new data directory on which a node starts as it was before an entry, or without one
+//! entry. The server itself replays the log: this job only combines an earlier state with the right
+//! entries.
 //!
+//! # Terms
+//! - The *node* is the data directory or backup that is rewound. A *base* is another backup, data
+//!   directory or saved file that the operator supplies. Both are *inputs*.
+//! - A *saved file* is a snapshot archive or database that the server saved for an operator. It has
+//!   no log.
+//! - A *state* is a snapshot or database from which the server can start. A log that begins at
+//!   entry 1 usually also supplies the *empty state*, which has no files.
+//! - The *chain* is the node's log, extended with entries from the bases.
+//! - The *rewind point*, `cut` in the code, is the first entry that is left out, or the skipped
+//!   entry.
+//! - Two inputs have the same *history* if they come from one cluster, with no restore in between.
+//!
+//! # Rules
+//! A rewind does not select one base. It pools the entries and states of the node and all bases,
+//! and then chooses one state. The state and the entries may come from different inputs.
+//!
+//! 1. Each input is verified, and supplies its readable entries and its sound states (`input`).
+//! 2. The bases are joined to the node's log, newest first (`chain`). A base supplies missing
+//!    entries, and intact copies of damaged ones, as far as its log is shown to have the node's
+//!    history (`history`). It never supplies entries after the end of the node's log.
+//!    The *candidates* are the node's states, and each state of a base whose last entry, or the
+//!    entry after that, is in the chain. An entry that the server cannot apply counts as missing
+//!    from here on. A *doubtful* entry, which is only suspected of damage, stays
+//!    (`flawed`).
+//! 3. The node's states are *proven*, and so are those of a base that shares an entry with the
+//!    chain, other than the entries that every restore writes. Every other candidate is checked
+//!    against the log (`state_checks`), and by a replay (`proof`). A state that is neither proven
+//!    nor contradicted by these checks is *unproven*. It remains a candidate.
+//! 4. A base that cannot be opened, or that fails rule 2 or 3, makes an operator's rewind fail,
+//!    even if that base is not needed. A repair or a recovery normally continues without it
+//!    (`bases`).
+//! 5. The request gives the rewind point, and so the last entry to keep (`plan`, `until`).
+//! 6. A candidate is usable if it ends before the rewind point, and the chain has every entry that
+//!    the server needs from there to the last entry to keep. Among the usable states, the rewind
+//!    prefers first one that spares the server all doubtful entries, then one that is not a saved
+//!    file, and only then the newest. If the server's snapshots may contain later writes, it takes
+//!    the oldest usable state instead. In a tie, the node wins over a base (`states`).
+//! 7. Proof plays no part in that choice. If the chosen state is unproven, the result has a warning
+//!    (`warnings`), and no other state is tried. Only the repair of one of several voters
+//!    (`Purpose::Member`) is refused in that case (`plan`).
+//! 8. A skip must not change the effect of later entries (`skip`). A result that replaces a sole
+//!    voter (`role`) must not lose writes that a base or the node's state has beyond the log,
+//!    except in a recovery (`beyond`).
+//! 9. The directory is written under a temporary name, verified, and then published (`directory`).
+//!
+//! # Example
 //! ```
 //! use std::sync::Arc;
 //!
@@ -29,6 +76,8 @@ mod beyond;
 pub(crate) mod chain;
 mod chunks;
 mod directory;
+mod error;
+mod files;
 mod flawed;
 pub(crate) mod history;
 pub(crate) mod indexes;
@@ -41,8 +90,10 @@ pub(crate) mod proof;
 pub(crate) mod replay;
 mod replayed_state;
 mod rescue;
+mod role;
 mod saved;
 mod skip;
+mod state_checks;
 mod states;
 pub(crate) mod until;
 mod values;
@@ -70,7 +121,8 @@ use plan::Plan;
 use replayed_state::ReplayedState;
 
 pub use beyond::BeyondLog;
-pub use outcome::{Error, LeftOut, Refusal, Rewound};
+pub use error::{Error, Refusal};
+pub use outcome::{LeftOut, Rewound};
 #[doc(hidden)]
 pub use rescue::Rescue;
 pub use warnings::{Warning, WarningKind};
@@ -79,7 +131,7 @@ pub use warnings::{Warning, WarningKind};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cut {
-    /// It ends just before this entry, and the node is the only member.
+    /// The log ends just before this entry, and the node is the only member.
     Before(LogIndex),
     /// As `Before`, for the first entry that was appended after this time.
     Until(UtcTime),
@@ -96,8 +148,8 @@ pub(crate) enum Purpose {
     SoleVoter,
     /// It gives one of several voters a new state. The members, the entries and the vote stay.
     Member,
-    /// It becomes the sole voter of a cluster that has lost its majority, and keeps as many entries as
-    /// it can, whatever the rewind point is.
+    /// It becomes the sole voter of a cluster that has lost its majority, and keeps as many entries
+    /// as it can, whatever the rewind point is.
     Recovery,
 }
 
@@ -116,7 +168,7 @@ pub struct Request {
     pub is_sole_voter: bool,
     /// How the stores are opened.
     pub open: OpenOptions,
-    /// How the node's files are caught, if its server may be running.
+    /// How a live copy of the node's files is taken, if its server may be running.
     pub live: Option<live::Options>,
     /// Where backups are unpacked.
     pub scratch: PathBuf,
@@ -129,13 +181,12 @@ pub struct Request {
 impl Request {
     /// A request without bases.
     pub fn new(cut: Cut) -> Request {
-        let (bases, member, open, live) = Default::default();
         Request {
             cut,
-            bases,
-            member,
-            open,
-            live,
+            bases: Vec::new(),
+            member: None,
+            open: OpenOptions::default(),
+            live: None,
             scratch: std::env::temp_dir(),
             is_sole_voter: false,
             is_in_place: false,
@@ -155,7 +206,7 @@ impl Request {
         target: Target,
         observer: &mut dyn Observer,
     ) -> Result<Rewound, Error> {
-        // Opening a node that is missing gives the better error.
+        // If the node is missing, the attempt to open it gives a better error than this check.
         if fs.metadata(node).is_ok() {
             target.refuse_overlap(node)?;
         }
@@ -180,7 +231,12 @@ impl Request {
         Opening { options: &self.open, scratch: &self.scratch, database_level: Level::Full }
     }
 
-    /// The target may be in another file system than the sources.
+    fn skipped(&self) -> Option<LogIndex> {
+        if let Cut::Skip(index) = self.cut { Some(index) } else { None }
+    }
+
+    /// Plans the rewind, and writes it to `target`. Without a target, this is a dry run. The target
+    /// may be in another file system than the sources.
     pub(crate) fn rewind(
         &self,
         fs: &Arc<dyn Fs>,
@@ -190,25 +246,25 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Result<Rewound, Error> {
         let source = NamedSource::open(fs, clock, node, &self.open, self.live.as_ref(), observer)?;
-        let opening = self.opening();
-        let mut own = Input::of(source, clock, opening, observer)?;
-        let skipped = if let Cut::Skip(index) = self.cut { Some(index) } else { None };
+        let mut own = Input::of(source, clock, self.opening(), observer)?;
         // One of several voters must not apply entries that may be uncommitted.
-        if skipped.is_none() && self.purpose != Purpose::Member {
+        if self.skipped().is_none() && self.purpose != Purpose::Member {
             own.allow_replay_of_state();
         }
         if self.purpose == Purpose::Recovery {
             own.add_store_ahead_of_log()?;
             own.drop_replaced_entries()?;
         }
-        let server =
-            own.server().filter(|it| it.operation.undo.is_some()).ok_or(Error::OtherServer)?;
+        let server = own.server().ok_or(Error::OtherServer)?;
+        let undo = server.operation.undo.ok_or(Error::OtherServer)?;
         let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;
+
         let scratch = Scratch { fs: Arc::clone(fs), dir: self.scratch.clone() };
         let bases = self.open_bases(&own, clock, &scratch, observer)?;
-        let chain = bases::join(&own, &bases, skipped, &scratch, observer)?;
-        let plan = Plan::of(self, server, &chain, observer)?;
+        let chain = bases::join(&own, &bases, self.skipped(), &scratch, observer)?;
+        let plan = Plan::of(self, server, undo, &chain, observer)?;
         beyond::refuse_loss(&plan)?;
+
         let mut rewound = Rewound::of(&plan, observer)?;
         rewound.needs_stop = plan.replaces_node() && self.live.is_some() && !own.is_backup;
         rewound.replaces_node &= !rewound.needs_stop;
@@ -217,37 +273,41 @@ impl Request {
         rewound.member = directory.member();
         rewound.conditions = procedures::conditions(&plan);
         rewound.conditions.extend(plan.unproven_base());
-        // A replayed state is written through a file on the disk of its target.
+
+        // A dry run writes a small result into memory and verifies it there. That is not possible
+        // with a replayed state, which is written through a file on the disk of its target.
         let is_rehearsed = target.is_none() && replayed.is_none() && can_be_rehearsed(&plan);
         let write = |fs: &Arc<dyn Fs>, top: &Path, observer: &mut dyn Observer| {
             if let Some(replayed) = replayed {
                 replayed.write(&plan, fs.as_ref(), top, observer)?;
             }
-            directory.write(&plan, (fs, top), observer)?;
-            directory.check(&plan, (fs, top), clock, observer)
+            directory.write(&plan, fs, top, observer)?;
+            directory.check(&plan, fs, top, clock, observer)
         };
         let Some((fs, target)) = target else {
             if is_rehearsed {
                 let memory: Arc<dyn Fs> = Arc::new(Overlay::new(Arc::clone(fs)));
-                directory::create_dirs(memory.as_ref(), REHEARSED.as_ref())?;
+                files::create_dirs(memory.as_ref(), REHEARSED.as_ref())?;
                 write(&memory, REHEARSED.as_ref(), observer)?;
             }
             return Ok(rewound);
         };
-        let mut sources =
-            self.bases.iter().map(PathBuf::as_path).chain([if own.is_backup { node } else { top }]);
-        sources.try_for_each(|source| target.refuse_overlap(source))?;
+
+        for base in &self.bases {
+            target.refuse_overlap(base)?;
+        }
+        target.refuse_overlap(if own.is_backup { node } else { top })?;
         let out = target.path().to_owned();
         let partial = PartialTarget::directory(target)?;
         rewound.findings.merge(write(fs, partial.path(), observer)?);
-        let needs_command = rewound.replaces_node && !own.is_backup && !self.is_in_place;
-        let apply = needs_command.then(|| {
+        let mut apply = None;
+        if rewound.replaces_node && !own.is_backup && !self.is_in_place {
             let fingerprint =
                 self.fingerprint(fs, top, partial.path(), rewound.losses(), observer)?;
-            Ok::<_, Error>(Installation::of(&out).command(top, fingerprint))
-        });
-        procedures::add_steps(&plan, &mut rewound, &out, apply.transpose()?);
-        rewound.missing_owner = directory::hand_over(&plan, fs.as_ref(), partial.path())?;
+            apply = Some(Installation::of(&out).command(top, fingerprint));
+        }
+        procedures::add_steps(&plan, &mut rewound, &out, apply);
+        rewound.missing_owner = files::hand_over(&plan, fs.as_ref(), partial.path())?;
         rewound.out = Some(partial.seal(0, 0)?.publish()?.to_string_lossy().into_owned());
         Ok(rewound)
     }
@@ -272,9 +332,9 @@ impl Request {
     }
 }
 
+/// Whether the logs and the state are small enough to write the result into memory.
 fn can_be_rehearsed(plan: &Plan<'_>) -> bool {
-    let mut logs =
-        plan.chain.agreeing.iter().copied().chain([plan.node()]).filter_map(Input::summary);
+    let mut logs = plan.chain.agreeing_and_node().filter_map(Input::summary);
     let state = plan.state.files.as_ref();
     logs.all(|log| rehearsal::is_small(log.entries, log.payload_bytes))
         && state.is_none_or(|files| rehearsal::fits_in_memory(files.fs.as_ref(), &files.path))

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{IndexRange, IoError, LogIndex};
 use crate::rewind::chain::Chain;
-use crate::rewind::directory::{copy_file, create_dirs, write_file};
+use crate::rewind::files::{copy_file, create_dirs, write_file};
 use crate::rewind::indexes::{after, next};
 use crate::rewind::input::{Files, Kind, State};
 use crate::rewind::{Error, Plan, Refusal};
@@ -13,7 +13,8 @@ use crate::store::StoreError;
 use crate::store::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Undo, Unfit};
 use crate::vfs::{Fs, parent_of};
 
-/// Tells the server what its new node is made of.
+/// Passes the state and the membership changes after it to the server's own code, which lays out
+/// the new node.
 pub(super) fn draft(plan: &Plan<'_>, layout: &OwnLayout) -> Result<Box<dyn NewNode>, Error> {
     let Plan { chain, state, last, .. } = *plan;
     let own = plan.log_state()?;
@@ -22,8 +23,7 @@ pub(super) fn draft(plan: &Plan<'_>, layout: &OwnLayout) -> Result<Box<dyn NewNo
         Kind::SavedStore(store) => Some(Database::Saved(&files.path, store)),
         Kind::InPlace | Kind::Archive(_) => None,
     });
-    let applied = if state.files.is_some() { state.index } else { LogIndex(0) };
-    let unapplied = chain.changes().filter(|index| applied < *index && *index <= last);
+    let unapplied = chain.changes().filter(|index| state.end() < *index && *index <= last);
     let changes = unapplied.filter_map(|index| chain.entry(index).transpose());
     let near_state = IndexRange::new(state.index, next(state.index));
     let draft = Draft {
@@ -34,7 +34,7 @@ pub(super) fn draft(plan: &Plan<'_>, layout: &OwnLayout) -> Result<Box<dyn NewNo
             .entries(near_state)
             .next()
             .transpose()?
-            .map(|it| it.term)
+            .map(|entry| entry.term)
             .unwrap_or(plan.last_term()?),
         state_members: &state.members,
         changes: &changes.collect::<Result<Vec<_>, _>>()?,
@@ -48,21 +48,21 @@ pub(super) fn draft(plan: &Plan<'_>, layout: &OwnLayout) -> Result<Box<dyn NewNo
     })
 }
 
-/// Names the keys that a node lacks if it starts from `state`, because no saved database has them.
+/// Describes the node's keys that are lost if it starts from `state`, because a saved database
+/// never contains them.
 pub(super) fn unsaved_keys(
     chain: &Chain<'_>,
     undo: &Undo,
     state: &State,
     observer: &mut dyn Observer,
 ) -> Result<Option<&'static str>, Error> {
-    let is_saved = matches!(state.files, Some(Files { kind: Kind::SavedStore(_), .. }));
-    let Some((layout, node)) = undo.own_layout.zip(chain.node.opened()).filter(|_| is_saved) else {
-        return Ok(None);
-    };
+    let Some(Files { kind: Kind::SavedStore(_), .. }) = state.files else { return Ok(None) };
+    let Some((layout, node)) = undo.own_layout.zip(chain.node.opened()) else { return Ok(None) };
     let database = parent_of(&node.description.store).join(layout.database);
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
     let mut stop = Ok(());
-    // Damage is what a saved database is used for, so it does not end the search.
+    // A saved database is used because the node is damaged, so an unreadable entry does not end the
+    // search.
     let mut earlier =
         chain.entries(after(LogIndex(0), state.index)).flatten().take_while(|entry| {
             stop = meter.entry(entry.payload_bytes().len() as u64, observer);
@@ -78,22 +78,24 @@ pub(super) fn unsaved_keys(
 pub(super) fn write(
     node: &dyn NewNode,
     plan: &Plan<'_>,
-    (fs, log): (&dyn Fs, &Path),
+    fs: &dyn Fs,
+    log: &Path,
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
-    let database = plan.undo.own_layout.map(|layout| parent_of(log).join(layout.database));
-    let database = database.ok_or(Error::OtherServer)?;
-    create_dirs(fs, log).and_then(|()| create_dirs(fs, parent_of(&database)))?;
+    let layout = plan.undo.own_layout.ok_or(Error::OtherServer)?;
+    let database = parent_of(log).join(layout.database);
+    create_dirs(fs, log)?;
+    create_dirs(fs, parent_of(&database))?;
     let source = plan.state.files.as_ref().map_or(&plan.node().fs, |files| &files.fs).as_ref();
     for (name, content) in node.state_files() {
         let new = database.with_file_name(name);
         match content {
             Content::Bytes(bytes) => write_file(fs, &new, bytes)?,
-            Content::Start(old, bytes) => copy_file((source, old), (fs, &new), *bytes, observer)?,
+            Content::Start(old, bytes) => copy_file(source, old, fs, &new, *bytes, observer)?,
             Content::Whole(old) => {
                 let found =
                     source.metadata(old).map_err(|error| IoError::new("access", old, error))?;
-                copy_file((source, old), (fs, &new), found.size_bytes, observer)?;
+                copy_file(source, old, fs, &new, found.size_bytes, observer)?;
             }
         }
     }

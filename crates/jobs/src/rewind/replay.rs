@@ -1,11 +1,14 @@
-//! Loads one state, and applies the entries after it. A missing start, missing entries and an unreadable entry are
-//! the same event, a gap: see [`Keys::doubt_all`].
+//! Loads one state, and applies the entries after it.
+//!
+//! A missing state, missing entries and an unreadable entry all have the same effect, a *gap*:
+//! every key may have changed there. See [`Keys::doubt_all`]. The *machine* is raftlog's model of
+//! how the server applies a request. After a gap, it is resumed before it gets the next request.
 
 use std::ops::ControlFlow;
 
 use crate::decode::Joiner;
 use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
+use crate::model::{EntryKind, GroupId, IndexRange, LogIndex};
 use crate::rewind::Error;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
@@ -22,7 +25,7 @@ pub(crate) struct Origin {
     pub file: Option<StateFile>,
     pub index: LogIndex,
     pub revision: Option<u64>,
-    /// Why it may not be the node's state at that entry.
+    /// Why this may not be the node's state at that entry.
     pub doubt: Option<String>,
 }
 
@@ -42,8 +45,8 @@ pub(super) fn past_of(
     last: LogIndex,
     observer: &mut dyn Observer,
 ) -> Result<Option<Past>, Error> {
-    /// The search begins so many entries earlier. It goes wrong only if all their puts were refused, and repeat
-    /// earlier ones in their order.
+    /// The search begins this many entries earlier. It goes wrong only if all puts in these entries
+    /// were refused, and repeat earlier puts in the same order.
     const MARGIN_ENTRIES: u64 = 16_384;
     let Some(find) = reader.earlier_point else { return Ok(None) };
     let index = chain.complete_after(last).max(LogIndex(last.0.saturating_sub(MARGIN_ENTRIES)));
@@ -82,18 +85,36 @@ pub(crate) struct Replayed {
 }
 
 impl<'r> Replay<'r> {
+    /// A replay of every key up to the entry `last`.
+    pub(super) fn of_all_keys(
+        reader: &'static KeyReader,
+        scratch: &'r Scratch,
+        chain: &'r Chain<'r>,
+        last: LogIndex,
+    ) -> Self {
+        let selection = const { &Selection::Prefix(Vec::new()) };
+        Replay { reader, scratch, selection, chain, last, uncommitted: None, is_continued: false }
+    }
+
     pub fn origin(&self, state: &State, observer: &mut dyn Observer) -> Result<Origin, Error> {
-        let file =
-            state.files.as_ref().map(|it| it.state_file(self.scratch, observer)).transpose()?;
+        let file = state
+            .files
+            .as_ref()
+            .map(|files| files.state_file(self.scratch, observer))
+            .transpose()?;
         Ok(Origin { file, index: state.end(), ..Origin::default() })
     }
 
-    /// The nearest state after the last entry to apply.
+    /// The nearest proven state after the last entry to apply.
     pub fn later_state(&self) -> Option<&'r State> {
-        self.chain.proven_states().filter(|it| it.end() > self.last).min_by_key(|it| it.index)
+        self.chain
+            .proven_states()
+            .filter(|state| state.end() > self.last)
+            .min_by_key(|state| state.index)
     }
 
-    /// What the history in that state shows, and the origin that it provides.
+    /// What the key history in [`Replay::later_state`] shows about the last entry to apply, and the
+    /// point in that history at which a replay can begin.
     pub fn history(
         &self,
         observer: &mut dyn Observer,
@@ -103,7 +124,7 @@ impl<'r> Replay<'r> {
         };
         let file = self.origin(state, observer)?.file;
         let past = past_of(self.chain, self.reader, file.clone(), self.last, observer)?;
-        let origin = past.and_then(|it| it.point).map(|point| Origin {
+        let origin = past.and_then(|past| past.point).map(|point| Origin {
             file,
             index: point.index,
             revision: Some(point.revision),
@@ -121,8 +142,9 @@ impl<'r> Replay<'r> {
         let range = after(origin.index, self.last);
         let is_replayed = self.is_continued || self.has_command(range);
         let mut keys = Keys::new(self.scratch, self.selection.clone(), is_replayed);
-        let mut values = Values::new(self.chain.node.server().and_then(|it| it.entries.decoder));
-        let offsets = origin.file.as_ref().map(|it| values.add_state(it)).transpose()?;
+        let mut values =
+            Values::new(self.chain.node.server().and_then(|server| server.entries.decoder));
+        let offsets = origin.file.as_ref().map(|file| values.add_state(file)).transpose()?;
         let machine =
             Meter::over(Phase::Reading, offsets.unwrap_or_default().end, observer, |progress| {
                 origin
@@ -130,10 +152,16 @@ impl<'r> Replay<'r> {
             })??;
         keys.end_loading()?;
         let is_state_damaged = !keys.doubts().is_empty();
-        origin.doubt.iter().for_each(|why| keys.doubt_all(why));
+        if let Some(why) = &origin.doubt {
+            keys.doubt_all(why);
+        }
         let mut replayed =
             Replayed { keys, values, machine, later: None, index: self.last, is_state_damaged };
-        let resumed_gap = range.map_or(Ok(0), |it| self.apply(it, 0, &mut replayed, observer))?;
+        let resumed_gap = match range {
+            Some(range) => self.apply(range, 0, &mut replayed, observer)?,
+            None => 0,
+        };
+        // No request has followed the last gap, so the machine does not know of that gap yet.
         if resumed_gap < replayed.keys.last_gap() {
             Origin::default().with_start(self.chain, |start| replayed.machine.resume(start))?;
         }
@@ -141,8 +169,8 @@ impl<'r> Replay<'r> {
         Ok(replayed)
     }
 
-    /// Applies the entries of `run`, which follow lost entries. The machine keeps its rules, and the caller
-    /// decides what the gap means for the keys.
+    /// Applies the entries of `run`, which follow lost entries. The machine keeps its rules, and
+    /// the caller decides what the gap means for the keys.
     pub fn continue_after_gap(
         &self,
         run: IndexRange,
@@ -158,18 +186,18 @@ impl<'r> Replay<'r> {
         Ok(replayed.machine.finish(&mut replayed.keys)?)
     }
 
+    /// Whether `range` has a command. An entry that cannot be read may be one.
     fn has_command(&self, range: Option<IndexRange>) -> bool {
         self.chain.links.iter().any(|link| {
-            let range = range.and_then(|it| it.intersection(link.range));
-            link.input.opened().zip(range).is_some_and(|(opened, range)| {
-                opened.store.heads(&GroupId::Unnamed, range).map_or(true, |mut heads| {
-                    heads.any(|it| it.map_or(true, |it| it.head.kind == EntryKind::Command))
-                })
-            })
+            let Some(opened) = link.input.opened() else { return false };
+            let Some(range) = link.within(range) else { return false };
+            let Ok(mut heads) = opened.store.heads(&GroupId::Unnamed, range) else { return true };
+            heads.any(|read| read.map_or(true, |one| one.head.kind == EntryKind::Command))
         })
     }
 
-    /// Takes and returns the last gap of which the machine knows.
+    /// Applies the entries in `range`. `resumed_gap` is the last gap after which the machine was
+    /// resumed. Returns its new value.
     fn apply(
         &self,
         range: IndexRange,
@@ -178,38 +206,44 @@ impl<'r> Replay<'r> {
         observer: &mut dyn Observer,
     ) -> Result<u64, Error> {
         let Replayed { keys, values, machine, .. } = replayed;
-        let (chain, decoder) = (self.chain, values.decoder);
-        // It serves only once, because a machine reads the rest of the log with it.
+        let chain = self.chain;
+        let decoder = values.decoder;
+        // The later state is used only once, because the machine reads the rest of the log with it.
         let mut later = self.later_state();
         let mut meter =
             Meter::start(Phase::Reading, None, Some(EntryCount(range.count())), observer)?;
-        let suspect: Vec<IndexRange> = chain.flawed(|it| &it.doubtful).collect();
-        let changed: Vec<IndexRange> = chain.flawed(|it| &it.changed).collect();
-        let (mut joiner, read) =
-            (Joiner::new(JOINED_BYTES_MAX), |index| chain.entry(index).ok()?);
+        let doubtful = Vec::from_iter(chain.flawed(|flawed| &flawed.doubtful));
+        let changed = Vec::from_iter(chain.flawed(|flawed| &flawed.changed));
+        let mut joiner = Joiner::new(JOINED_BYTES_MAX);
+        let read = |index| chain.entry(index).ok()?;
         let read_value = &|record: &_| values.read(chain, record);
         let mut expected = range.first();
         for entry in chain.entries(Some(range)) {
-            let entry: Entry = entry?;
+            let entry = entry?;
             meter.entry(entry.payload_bytes().len() as u64, observer)?;
             doubt_missing(chain, IndexRange::new(expected, previous(entry.index)), keys);
             let index = entry.index;
-            if !chain.apart.iter().any(|it| it.range.contains(index)) && expected > range.first() {
+            // Where the entries of an unproven base end, their effect becomes uncertain.
+            if !chain.apart.iter().any(|link| link.range.contains(index))
+                && expected > range.first()
+            {
                 doubt_apart(chain, previous(expected), keys);
             }
             expected = next(index);
             if entry.kind == EntryKind::Unknown {
                 keys.doubt_all(Doubt { entry: index, cause: Cause::UnknownRequest });
             }
-            let is_early_chunk =
-                decoder.and_then(|it| it.chunk(&entry)).is_some_and(|it| !it.is_last());
+            // A request in chunks is applied at its last chunk.
+            let chunk = decoder.and_then(|decoder| decoder.chunk(&entry));
+            let is_early_chunk = chunk.is_some_and(|chunk| !chunk.is_last());
             if entry.kind != EntryKind::Command
                 || entry.payload_bytes().is_empty()
                 || is_early_chunk
             {
                 continue;
             }
-            let (payload, parts) = match decoder.and_then(|it| joiner.join(&entry, it, &read)) {
+            let joined = decoder.and_then(|decoder| joiner.join(&entry, decoder, &read));
+            let (payload, parts) = match joined {
                 Some((_, joined)) => (joined.payload.as_deref(), joined.indexes.as_slice()),
                 None => (Some(entry.payload_bytes()), std::slice::from_ref(&index)),
             };
@@ -219,23 +253,23 @@ impl<'r> Replay<'r> {
                 ));
                 continue;
             };
-            let damaged = parts.iter().find(|part| suspect.iter().any(|it| it.contains(**part)));
-            // The name of a key may be the damaged part. Zeros that leave a whole request sound are in a value.
-            let is_changed = parts.len() > 1 || changed.iter().any(|it| it.contains(index));
-            if is_changed && let Some(entry) = damaged {
-                keys.doubt_all(Doubt { entry: *entry, cause: Cause::Damaged });
+            let mut doubt = None;
+            if let Some(&part) = parts.iter().find(|part| is_in(&doubtful, **part)) {
+                let damage = Doubt { entry: part, cause: Cause::Damaged };
+                // The name of a key may be the damaged part, so any key may have changed. But zeros
+                // that leave an unchunked request sound are in a value.
+                if parts.len() > 1 || is_in(&changed, index) {
+                    keys.doubt_all(damage);
+                }
+                doubt = Some(damage);
+            } else if self.uncommitted.is_some_and(|first| first <= index) {
+                doubt = Some(Doubt { entry: index, cause: Cause::Uncommitted });
             }
             if resumed_gap < keys.last_gap() {
                 resumed_gap = keys.last_gap();
-                let state = later.take_if(|it| chain.complete_after(it.index) < index);
-                let origin = state.map(|it| self.origin(it, observer)).transpose()?;
-                let origin = Origin { index: previous(index), ..origin.unwrap_or_default() };
-                origin.with_start(chain, |start| machine.resume(start))?;
+                let state = later.take_if(|state| chain.complete_after(state.index) < index);
+                self.resume(machine.as_mut(), state, index, observer)?;
             }
-            let is_uncommitted = self.uncommitted.is_some_and(|first| first <= index);
-            let doubt = damaged
-                .map(|entry| Doubt { entry: *entry, cause: Cause::Damaged })
-                .or(is_uncommitted.then_some(Doubt { entry: index, cause: Cause::Uncommitted }));
             let is_applied = Truth::unless(doubt, true);
             machine.apply(&Command { index, payload, is_applied, read_value }, keys)?;
         }
@@ -244,6 +278,24 @@ impl<'r> Replay<'r> {
         meter.finish(observer)?;
         Ok(resumed_gap)
     }
+
+    /// Tells `machine` that the replay continues at the entry `index` after a gap. It may consult a
+    /// `later` state.
+    fn resume(
+        &self,
+        machine: &mut dyn Machine,
+        later: Option<&State>,
+        index: LogIndex,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let origin = later.map(|state| self.origin(state, observer)).transpose()?;
+        let origin = Origin { index: previous(index), ..origin.unwrap_or_default() };
+        Ok(origin.with_start(self.chain, |start| machine.resume(start))?)
+    }
+}
+
+fn is_in(runs: &[IndexRange], index: LogIndex) -> bool {
+    runs.iter().any(|run| run.contains(index))
 }
 
 fn doubt_missing(chain: &Chain<'_>, missing: Option<IndexRange>, keys: &mut Keys) {
@@ -254,12 +306,14 @@ fn doubt_missing(chain: &Chain<'_>, missing: Option<IndexRange>, keys: &mut Keys
     }
 }
 
+/// Records a gap if the entry `applied` comes from a base that may have another history.
 fn doubt_apart(chain: &Chain<'_>, applied: LogIndex, keys: &mut Keys) {
-    if let Some(link) = chain.apart.iter().find(|it| it.range.contains(applied)) {
+    if let Some(link) = chain.apart.iter().find(|link| link.range.contains(applied)) {
         keys.doubt_all(unproven(&link.input.name));
     }
 }
 
+/// The warning about a base that is not known to have the node's history.
 pub(crate) fn unproven(base: &std::path::Path) -> String {
     format!(
         "{} may be from another history, because it cannot be compared with a state of this node",

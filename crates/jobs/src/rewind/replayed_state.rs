@@ -12,7 +12,7 @@ use crate::rewind::indexes::next;
 use crate::rewind::replay::{Origin, Replay, Replayed};
 use crate::rewind::{Error, Plan, Refusal};
 use crate::store::StoreError;
-use crate::store::servers::keys::{Scratch, Selection, Span};
+use crate::store::servers::keys::{Scratch, Span};
 use crate::store::snapshots::{Meta, state_file};
 use crate::vfs::{Fs, OpenMode};
 
@@ -23,27 +23,19 @@ pub(super) struct ReplayedState {
 }
 
 impl ReplayedState {
-    /// `None` if the plan has a state, or its server needs none.
+    /// `None` unless the plan starts from the empty state, and its server needs a state file.
     pub fn of(
         plan: &Plan<'_>,
         scratch: &Scratch,
         observer: &mut dyn Observer,
     ) -> Result<Option<ReplayedState>, Error> {
         let Plan { server, chain, last, state, .. } = *plan;
-        let Some(file) = server.files.state_file.filter(|_| state.files.is_none()) else {
+        if state.files.is_some() {
             return Ok(None);
-        };
+        }
+        let Some(file) = server.files.state_file else { return Ok(None) };
         let reader = server.operation.keys.ok_or(Error::OtherServer)?;
-        let selection = &Selection::Prefix(Vec::new());
-        let replay = Replay {
-            reader,
-            scratch,
-            selection,
-            chain,
-            last,
-            uncommitted: None,
-            is_continued: false,
-        };
+        let replay = Replay::of_all_keys(reader, scratch, chain, last);
         let replayed = replay.run(&Origin::default(), observer)?;
         if replayed.keys.has_doubts() {
             return Err(Refusal::NoState { index: next(last), earliest: None }.into());

@@ -1,4 +1,4 @@
-//! Finds out whether a rewind keeps more of a broken only voter than its remedy does.
+//! Finds out whether a rewind keeps more of a damaged sole voter than its remedy does.
 //!
 //! A remedy is chosen from findings. Only this job knows which states and entries can be joined, so
 //! the assessment asks here before it recommends a remedy that gives up writes.
@@ -10,11 +10,10 @@ use crate::event::Observer;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
 use crate::model::{IndexRange, LogIndex};
 use crate::repair::{Repair, may_misread_near_damage};
-use crate::rewind::Cut;
-use crate::rewind::Request;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::previous;
 use crate::rewind::input::Input;
+use crate::rewind::{Cut, Request};
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::open::recognise;
 use crate::store::snapshots::is_hashicorp_format;
@@ -42,13 +41,15 @@ pub struct Rescue {
 }
 
 impl Rescue {
-    /// `last_alone`, unless the remedy keeps more: a repair can correct an entry that a rewind cannot read.
+    /// `last_alone`, unless the remedy keeps more: a repair can correct an entry that a rewind
+    /// cannot read.
     pub(crate) fn best_without_backup(&self) -> Option<LogIndex> {
         self.last_alone.filter(|last| Some(*last) >= self.last_by_remedy)
     }
 
-    /// What a rewind keeps of an only voter once a repaired log with holes is in its directory. A
-    /// repair finds entries that a rewind cannot read in the source, such as those of a cut file.
+    /// What a rewind keeps of a sole voter once a repaired log with holes is in its directory. A
+    /// repair finds entries that a rewind cannot read in the source, such as those of a truncated
+    /// file.
     pub(crate) fn after_repair(
         node: &Recognised,
         repair: &Repair,
@@ -61,14 +62,14 @@ impl Rescue {
             }
             _ => return None,
         };
-        let can_rewind = node.server().is_some_and(|it| it.operation.undo.is_some());
+        let can_rewind = node.server().is_some_and(|server| server.operation.undo.is_some());
         let is_plain = is_hashicorp_format(node.format) && node.server_place.is_none();
         let are_holes_listed = repair.holes_total == repair.holes.len() as u64;
         if !(can_rewind && is_plain && are_holes_listed) || repair.broken_rules > 0 {
             return None;
         }
-        let (first, last) = (repair.first_index?, repair.last_index?);
-        let before_log = IndexRange::new(LogIndex(1), previous(first));
+        let last = repair.last_index?;
+        let before_log = IndexRange::new(LogIndex(1), previous(repair.first_index?));
         let holes = before_log.iter().chain(&repair.holes);
         let holes = holes.filter(|hole| hole.last() > snapshot && hole.last() < last);
         let unbroken_to = previous(holes.clone().map(|hole| hole.first()).min()?);
@@ -82,7 +83,7 @@ impl Rescue {
         })
     }
 
-    /// Whether an only voter loses writes by this advice, and the advice is no rewind itself.
+    /// Whether a sole voter loses writes by this advice, and the advice is no rewind itself.
     pub(crate) fn may_improve(advice: &Advice) -> bool {
         match &advice.remedy {
             Remedy::Procedure(procedure) if procedure.name == RESTORE_FILE => false,
@@ -104,48 +105,51 @@ impl Rescue {
     ) -> Option<Rescue> {
         let Found::Store(found) = recognise(fs, &advice.subject, open).ok()? else { return None };
         let is_other_server =
-            found.server().is_some_and(|it| it.is_known && it.operation.undo.is_none());
-        let node = found.data_dir.clone().filter(|_| !is_other_server)?;
+            found.server().is_some_and(|server| server.is_known && server.operation.undo.is_none());
+        if is_other_server {
+            return None;
+        }
+        let node = found.data_dir.clone()?;
         let request = Request { open: open.clone(), ..Request::new(Cut::Before(LogIndex(0))) };
         let mut own = Input::open(fs, clock, &node, request.opening(), observer).ok()?;
         own.allow_replay_of_state();
-        // No rewind replaces a node whose state has got further than its log.
-        if own.last_held() > own.last() {
+        let undo = own.server()?.operation.undo?;
+        let last = own.last();
+        // No rewind replaces a node whose state is ahead of its log.
+        if own.last_held() > last {
             return None;
         }
-        let (last, kept) = (own.last(), Lost::last_kept(&advice.lost));
-        let is_beyond_remedy = |index: LogIndex| kept.is_none_or(|kept| index > kept);
-        let has_more = !own.parts.is_empty() && is_beyond_remedy(last);
+
+        let kept = Lost::last_kept(&advice.lost);
         let doubted = doubted_entry(advice);
-        // Where log and state file differ, either may have the changed copy.
-        if doubted.is_some() && own.server()?.files.state_file.is_some() {
-            return None;
-        }
-        let has_more = has_more || doubted.is_some();
-        let is_broken = own.may_need_rebuild() || doubted.is_some();
-        if own.server()?.operation.undo.is_none() || !is_broken || !has_more {
-            return None;
-        }
-        // Without checksums, the entry before the damage may be spoilt too. Only a repair leaves it out.
+        let may_help = if doubted.is_some() {
+            // Where log and state file differ, either may have the changed copy.
+            !own.uses_state_file()
+        } else {
+            own.may_need_rebuild() && !own.parts.is_empty() && Some(last) > kept
+        };
+        // Without checksums, the entry before the damage may be damaged too. Only a repair leaves
+        // that entry out.
         let is_repaired = advice.remedy == Remedy::RestoreOrContinue;
         let is_damaged = is_repaired || own.summary().is_some_and(|log| log.is_damaged);
-        if may_misread_near_damage(found.format) && is_damaged {
+        if !may_help || (may_misread_near_damage(found.format) && is_damaged) {
             return None;
         }
+
         let chain = Chain::of(&own, &[], None, observer).ok()?;
         // A repaired log does not bring back a lost database, and a rewind needs none.
-        let lacks_database = advice.remedy == Remedy::RestoreOrContinue
-            && own.server()?.operation.undo?.own_layout.is_some()
-            && own.states.iter().all(|state| state.files.is_none());
-        let last_alone = chain.last_reachable();
-        let last_alone = last_alone.filter(|end| is_beyond_remedy(*end) || lacks_database);
+        let lacks_database = is_repaired && undo.own_layout.is_some() && !own.has_stored_state();
+        let reachable = chain.last_reachable();
         // A rewind without a base cannot improve on starting the server despite one entry.
-        let last_alone = last_alone.filter(|_| doubted.is_none());
-        let needs_backup = last_alone.is_none_or(|end| end != last);
-        let needed = chain.complete_after(last).max(LogIndex(own.reach.needs_state_at));
-        let backup_reaches = needs_backup.then_some(needed.max(doubted.unwrap_or_default()));
-        let is_live_copy = own.server()?.files.state_file.is_some()
-            && own.states.iter().any(|state| state.files.is_some())
+        let helps_alone = doubted.is_none() && (reachable > kept || lacks_database);
+        let last_alone = if helps_alone { reachable } else { None };
+        let mut backup_reaches = None;
+        if last_alone != Some(last) {
+            let needed = chain.complete_after(last).max(LogIndex(own.reach.needs_state_at));
+            backup_reaches = Some(needed.max(doubted.unwrap_or_default()));
+        }
+        let is_live_copy = own.uses_state_file()
+            && own.has_stored_state()
             && own.summary().is_some_and(|log| !log.is_damaged);
         Some(Rescue { node, last, backup_reaches, last_alone, last_by_remedy: kept, is_live_copy })
     }
@@ -155,8 +159,8 @@ impl Rescue {
 fn doubted_entry(advice: &Advice) -> Option<LogIndex> {
     let Remedy::Procedure(procedure) = &advice.remedy else { return None };
     match (procedure.loses, procedure.lost.as_slice()) {
-        // Such a start finds out whether the log or the state has the changed copy of a value. A rewind
-        // would keep that of the log.
+        // Such a start finds out whether the log or the state has the changed copy of a value. A
+        // rewind would keep the log's copy.
         _ if procedure.needs_backup => None,
         (Loss::UnprovenEntries, [Lost::Range(range)]) if range.count() == 1 => Some(range.first()),
         _ => None,

@@ -1,7 +1,7 @@
 //! Reads the archive that a server on hashicorp/raft saves, as the state from which a node starts.
 
 use std::io::{self, BufRead, BufReader, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use data_encoding::BASE64;
@@ -12,9 +12,10 @@ use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::Crc64;
 use crate::model::{Entry, EntryKind, IoError, Suffrage};
 use crate::rewind::Error;
-use crate::rewind::directory::write_file;
+use crate::rewind::files::write_file;
 use crate::rewind::input::Files;
 use crate::store::StoreError;
+use crate::store::servers::keys::{Scratch, StateFile};
 use crate::store::snapshots::{META, Meta, STATE, read_meta, state_file};
 use crate::vfs::view::{Shown, View, made_up};
 use crate::vfs::{FileKind, Fs, OpenMode, VfsFile};
@@ -50,7 +51,8 @@ impl Read for Stream<'_, '_> {
 
 /// Lets `read` read the member `name` of the archive at `path`, which was verified before.
 fn with_member<T>(
-    (fs, path): (&dyn Fs, &Path),
+    fs: &dyn Fs,
+    path: &Path,
     name: &str,
     progress: &mut dyn FnMut(u64) -> bool,
     mut read: impl FnMut(&Member, &mut dyn BufRead) -> io::Result<T>,
@@ -60,14 +62,14 @@ fn with_member<T>(
     let unpacker = Unpacker::new(Box::new(FileReader::new(file)), path)
         .map_err(io::Error::other)
         .map_err(failed)?;
-    let ended =
-        unpacker.read(&mut |member, content| match Path::new(&member.name).ends_with(name) {
-            true => {
-                let stream = Stream { content, read_bytes: 0, progress };
-                Err(Halt::Done(read(member, &mut BufReader::with_capacity(BLOCK_BYTES, stream))))
-            }
-            false => Ok(()),
-        });
+    let ended = unpacker.read(&mut |member, content| {
+        if !Path::new(&member.name).ends_with(name) {
+            return Ok(());
+        }
+        let stream = Stream { content, read_bytes: 0, progress };
+        // Only an error can stop the unpacker early, so the result is returned as one.
+        Err(Halt::Done(read(member, &mut BufReader::with_capacity(BLOCK_BYTES, stream))))
+    });
     match ended {
         Err(Halt::Done(read)) => read,
         Err(Halt::Failed(error)) => Err(io::Error::other(error)),
@@ -76,33 +78,35 @@ fn with_member<T>(
     .map_err(failed)
 }
 
-/// What the archive says of itself, and when it was saved.
+/// The archive's metadata, and when it was saved, in seconds since 1970.
 pub(super) fn meta(fs: &dyn Fs, path: &Path) -> Result<(Meta, u64), IoError> {
-    with_member((fs, path), META, &mut |_| true, |member, text| {
+    with_member(fs, path, META, &mut |_| true, |member, text| {
         let mut bytes = Vec::new();
         text.take(META_BYTES_MAX).read_to_end(&mut bytes)?;
         Ok((read_meta(&bytes).map_err(io::Error::other)?, member.mtime_s))
     })
 }
 
+/// Lets `read` read the state in the archive, and reports the progress.
 fn with_state<T>(
     files: &Files,
     observer: &mut dyn Observer,
     read: impl FnMut(&Member, &mut dyn BufRead) -> io::Result<T>,
 ) -> Result<T, Error> {
-    let (mut meter, mut stopped) = (Meter::start(Phase::Unpacking, None, None, observer)?, Ok(()));
+    let mut meter = Meter::start(Phase::Unpacking, None, None, observer)?;
+    let mut stopped = Ok(());
     let mut progress = |bytes| {
         stopped = meter.reached(bytes, observer);
         stopped.is_ok()
     };
-    let read = with_member((files.fs.as_ref(), &files.path), STATE, &mut progress, read);
+    let read = with_member(files.fs.as_ref(), &files.path, STATE, &mut progress, read);
     stopped?;
     meter.finish(observer)?;
     Ok(read?)
 }
 
-/// Whether the last command among `entries` writes one value that the state lacks. Values are encrypted
-/// with a random nonce, so only a state of the same history has it.
+/// Whether the last command among `entries` writes one value that the state lacks. Values are
+/// encrypted with a random nonce, so only a state of the same history has it.
 pub(super) fn lacks_last_write(
     files: &Files,
     entries: impl Iterator<Item = Result<Entry, StoreError>>,
@@ -123,15 +127,16 @@ pub(super) fn lacks_last_write(
     Ok(!is_found)
 }
 
-/// Unpacks the state into a file without a name in the directory of `scratch`. Returns a file system that has
-/// it, and its path there.
-pub(crate) fn unpack_state(
+/// Unpacks the state into a temporary file without a name. The result shows that file under the
+/// path of the archive.
+pub(super) fn unpack_state(
     files: &Files,
-    (fs, scratch): (&Arc<dyn Fs>, &Path),
+    scratch: &Scratch,
     observer: &mut dyn Observer,
-) -> Result<(Arc<dyn Fs>, PathBuf), Error> {
-    let failed = |error| IoError::new("write a temporary file into", scratch, error);
-    let copy: Arc<dyn VfsFile> = fs.scratch_file(scratch).map_err(failed)?.into();
+) -> Result<StateFile, Error> {
+    let failed = |error| IoError::new("write a temporary file into", &scratch.dir, error);
+    let copy: Arc<dyn VfsFile> = scratch.fs.scratch_file(&scratch.dir).map_err(failed)?.into();
+    // The inner result keeps a failed write from being reported as an error of the archive.
     let written = with_state(files, observer, |_, state| {
         let mut size_bytes = 0;
         while let bytes @ [_, ..] = state.fill_buf()? {
@@ -148,7 +153,7 @@ pub(crate) fn unpack_state(
     let mut view = View::new(Arc::clone(&files.fs));
     let metadata = made_up(FileKind::File, size_bytes, (u64::MAX, size_bytes));
     view.show(&files.path, Shown::File(metadata, copy, 0));
-    Ok((Arc::new(view), files.path.clone()))
+    Ok(StateFile { fs: Arc::new(view), path: files.path.clone() })
 }
 
 /// Writes the state as the file `to`.
@@ -176,8 +181,9 @@ pub(super) fn write_snapshot(
     let dir = snapshots.join(&id);
     fs.create_dir(&dir).map_err(|error| IoError::new("create", &dir, error))?;
     let (size, crc) = with_state(files, observer, |_, state| {
-        let (file, mut crc, mut size) =
-            (fs.open(&dir.join(STATE), OpenMode::CreateNew)?, Crc64::new(), 0);
+        let file = fs.open(&dir.join(STATE), OpenMode::CreateNew)?;
+        let mut crc = Crc64::new();
+        let mut size = 0;
         while let bytes @ [_, ..] = state.fill_buf()? {
             file.write_at(size, bytes)?;
             crc.update(bytes);
@@ -187,8 +193,8 @@ pub(super) fn write_snapshot(
         }
         file.sync().map(|()| (size, crc.value()))
     })?;
-    let servers = meta.servers.iter().map(|it| {
-        json!({ "Suffrage": u8::from(it.suffrage != Suffrage::Voter), "ID": it.id, "Address": it.address })
+    let servers = meta.servers.iter().map(|server| {
+        json!({ "Suffrage": u8::from(server.suffrage != Suffrage::Voter), "ID": server.id, "Address": server.address })
     });
     let text = json!({
         "Version": 1, "ID": id, "Index": meta.index, "Term": meta.term, "Size": size,
