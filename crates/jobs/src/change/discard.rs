@@ -1,4 +1,11 @@
 //! Removes the files that changes have kept, or moves them out of the node.
+//!
+//! 1. An interrupted change blocks this, unless its barriers are gone and the files are only moved.
+//! 2. Each journal must be trusted (`trust`), and no process may be writing one of the old files.
+//! 3. An imported store is moved, but never deleted (`imported`).
+//! 4. Nothing is deleted if the node may be a copy whose original needs the old files (`links`).
+//! 5. The copies of moved files are durable before anything is removed, and the journal of a change is
+//!    removed after its files.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -6,18 +13,20 @@ use std::path::{Path, PathBuf};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::change::barrier::is_barrier;
 use crate::change::files::{
-    Unsynced, duplicate, duplicate_link, exists, failed, files_below, moved, tree,
+    Unsynced, duplicate, duplicate_link, exists, failed, files_below, moved, text, total_bytes,
+    tree,
 };
-use crate::change::resume::{check_trust, other_unfinished};
 use crate::change::reversal::reverted_by;
-use crate::change::work_dirs::{OLD, remove_work_dir, suffix_of};
-use crate::change::{Error, ImportedStore, Node, switch};
+use crate::change::trust::check_trust;
+use crate::change::work_dirs::{OLD, remove_work_dir, suffix_at};
+use crate::change::{Error, ImportedStore, Node};
 use crate::event::Observer;
 use crate::store::journal::{Recorded, Status, parse_name, resolved};
 use crate::store::target::{CHANGES_FOLDER, remove_tree};
 use crate::store::{unused_name, with_suffix};
-use crate::vfs::{FileKind, Fs, LockError, parent_of};
+use crate::vfs::{FileKind, Fs, parent_of};
 
 /// The `result` object in the JSON output of `discard`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -55,9 +64,11 @@ pub struct Discarded {
 
 /// The directories and files that hold what `change` has replaced.
 fn old_files(change: &Recorded) -> Vec<PathBuf> {
-    let beside =
-        change.kept_beside().filter(|_| change.status == Status::Applied).map(Path::to_owned);
-    change.journal.work_dirs.iter().map(|dir| dir.join(OLD)).chain(beside).collect()
+    let mut paths = Vec::from_iter(change.journal.work_dirs.iter().map(|dir| dir.join(OLD)));
+    if change.status == Status::Applied {
+        paths.extend(change.kept_beside().map(Path::to_owned));
+    }
+    paths
 }
 
 /// The size of the old files that `changes` keep.
@@ -68,19 +79,16 @@ pub fn kept_bytes(fs: &dyn Fs, changes: &[Recorded]) -> u64 {
 /// Whether the journals alone show that the old files of `changes` may have what the node lacks: a change
 /// has lost entries, or the directory that the last one has filled is gone.
 pub fn may_be_needed(fs: &dyn Fs, changes: &[Recorded]) -> bool {
-    let mut applied = changes.iter().filter(|it| it.status == Status::Applied);
-    let swaps = applied.clone().next_back().into_iter().flat_map(|it| &it.journal.open);
-    let mut installed = swaps.filter(|swap| swap.incoming.is_some());
-    applied.any(|it| it.journal.loses_entries)
+    let mut applied = changes.iter().filter(|change| change.status == Status::Applied);
+    let Some(last) = applied.clone().next_back() else { return false };
+    let mut installed = last.journal.open.iter().filter(|swap| swap.incoming.is_some());
+    applied.any(|change| change.journal.loses_entries)
         || installed.any(|swap| fs.metadata(parent_of(&swap.path)).is_err())
 }
 
+/// The size of the files at or below `tops`; 0 if they cannot be listed.
 pub(super) fn size_of(fs: &dyn Fs, tops: &[PathBuf]) -> u64 {
-    let files = files_below(fs, tops.iter().map(PathBuf::as_path)).unwrap_or_default();
-    files
-        .iter()
-        .filter_map(|file| Some(fs.metadata(file).ok()?.size_bytes))
-        .fold(0, u64::saturating_add)
+    total_bytes(fs, &files_below(fs, tops).unwrap_or_default())
 }
 
 /// Where `change` keeps what was at `path`, if it does.
@@ -90,7 +98,12 @@ pub fn kept_at(fs: &dyn Fs, change: &Recorded, path: &Path) -> Option<PathBuf> {
         let below = real.strip_prefix(dir.parent()?.parent()?).ok()?;
         Some(dir.join(OLD).iter().chain(below).collect::<PathBuf>())
     };
-    change.journal.work_dirs.iter().filter_map(|dir| place(dir)).find(|it| fs.metadata(it).is_ok())
+    change
+        .journal
+        .work_dirs
+        .iter()
+        .filter_map(|dir| place(dir))
+        .find(|kept| fs.metadata(kept).is_ok())
 }
 
 /// A change whose old files are kept.
@@ -108,7 +121,7 @@ pub struct Kept {
 }
 
 impl Node {
-    /// The newest change that is no revert, and that no revert has undone.
+    /// The newest change that is not a revert, and that no revert has undone.
     #[doc(hidden)]
     pub fn last_in_effect(&self) -> Option<Kept> {
         let last = self.changes.iter().rfind(|change| {
@@ -126,7 +139,7 @@ impl Node {
             number: change.number,
             command: change.journal.command.clone(),
             unix_s: change.journal.unix_s,
-            bytes: kept_bytes(self.fs.as_ref(), std::slice::from_ref(change)),
+            bytes: kept_bytes(self.fs(), std::slice::from_ref(change)),
         };
         applied.map(kept).collect()
     }
@@ -149,30 +162,14 @@ impl Node {
         dry_run: bool,
         observer: &mut dyn Observer,
     ) -> Result<Discarded, Error> {
-        let (fs, folder) = (self.fs.as_ref(), self.home.join(CHANGES_FOLDER));
-        let _claim = fs.claim(&folder).map_err(|error| match error {
-            LockError::Held(_) => Error::Busy,
-            LockError::Io(error) => failed("lock", &folder)(error),
-        })?;
-        if let Some(unfinished) = self.unfinished() {
-            // Once a server has written to one of two complete logs, only the operator can choose.
-            let mut barriers =
-                unfinished.journal.barriers.iter().map(|it| switch::is_barrier(fs, it));
-            if to.is_none() || barriers.any(|is_in_place| is_in_place.unwrap_or(true)) {
-                return Err(other_unfinished(unfinished));
-            }
-        }
-        if let Some(to) = to.filter(|to| resolved(fs, to).iter().any(|name| name == CHANGES_FOLDER))
-        {
-            return Err(Error::Unfit(
-                to.to_owned(),
-                "this path is among the files to be discarded",
-            ));
-        }
-        self.changes.iter().try_for_each(|change| check_trust(fs, change))?;
+        let fs = self.fs();
+        let _claim = self.claim()?;
+        self.check_discard(to)?;
+
         let mut kept: Vec<PathBuf> = self.changes.iter().flat_map(old_files).collect();
         let mut beside: Vec<PathBuf> = beside.iter().map(|path| resolved(fs, path)).collect();
         let imported_stores = self.imported_stores();
+        // A rollback needs the imported stores, so they are only ever moved.
         for store in imported_stores.iter().filter(|store| store.exists) {
             let path = resolved(fs, store.path.as_ref());
             beside.retain(|other| *other != path);
@@ -182,11 +179,10 @@ impl Node {
         }
         beside.retain(|path| !kept.contains(path));
         kept.extend(beside.iter().cloned());
-        if let Some((path, holder)) =
-            fs.writer_of_any(&files_below(fs, kept.iter().map(PathBuf::as_path))?)
-        {
+        if let Some((path, holder)) = fs.writer_of_any(&files_below(fs, &kept)?) {
             return Err(crate::store::StoreError::Locked { path, holder }.into());
         }
+
         let live = self.changes.iter().filter(|change| change.status != Status::Reverted);
         let changed_paths = BTreeSet::from_iter(live.clone().flat_map(Node::paths_changed_by));
         let changed_paths = Vec::from_iter(changed_paths);
@@ -199,19 +195,24 @@ impl Node {
         };
         if to.is_none() && self.changes.iter().any(|change| self.may_keep_original(change)) {
             kept.retain(|path| fs.metadata(path).is_ok());
-            let kept = kept.iter().map(|path| path.to_string_lossy().into_owned()).collect();
+            let kept = kept.iter().map(text).collect();
             return Ok(Discarded { changes: Vec::new(), bytes: 0, kept, ..discarded });
         }
         if dry_run {
             return Ok(discarded);
         }
+
         if let Some(to) = to {
-            let of_change = |it: &Recorded| (old_files(it), format!(".before-{}", it.number));
-            let named = to.join(self.home.file_name().unwrap_or("node".as_ref()));
-            for (tops, suffix) in live.map(of_change).chain([(beside.clone(), ".old".to_owned())]) {
-                let dir = copy_out(fs, &tops, unused_name(fs, &named, &suffix), observer)?;
-                discarded.moved_to.extend(dir.map(|dir| dir.to_string_lossy().into_owned()));
+            for change in live {
+                let suffix = format!(".before-{}", change.number);
+                discarded.moved_to.extend(self.copy_out(
+                    &old_files(change),
+                    to,
+                    &suffix,
+                    observer,
+                )?);
             }
+            discarded.moved_to.extend(self.copy_out(&beside, to, ".old", observer)?);
         }
         for path in &beside {
             remove_tree(fs, path)?;
@@ -221,16 +222,34 @@ impl Node {
         Ok(discarded)
     }
 
+    /// Checks that the journals allow the old files to be deleted, or to be moved into `to`.
+    fn check_discard(&self, to: Option<&Path>) -> Result<(), Error> {
+        if let Some(unfinished) = self.unfinished() {
+            // Once a server has written to one of two complete logs, only the operator can choose.
+            // The files of such a change may therefore be moved, if no barrier is left.
+            let mut barriers = unfinished.journal.barriers.iter();
+            if to.is_none() || barriers.any(|path| is_barrier(self.fs(), path).unwrap_or(true)) {
+                return self.refuse_unfinished();
+            }
+        }
+        if let Some(to) = to
+            && self.resolved(to).iter().any(|name| name == CHANGES_FOLDER)
+        {
+            return Err(target_is_discarded(to));
+        }
+        self.changes.iter().try_for_each(|change| check_trust(self.fs(), change))
+    }
+
     /// Removes the copies of runs that were killed before they wrote a journal.
     fn remove_leftovers(&self) -> Result<(), Error> {
-        let fs = self.fs.as_ref();
+        let fs = self.fs();
         let logs = self
             .logs
             .iter()
             .flat_map(|log| [self.enter(&log.path).anchor, self.locate(&log.path, true).anchor]);
         for anchor in logs.chain([self.home.clone()]) {
             let names = fs.list(&anchor.join(CHANGES_FOLDER)).unwrap_or_default();
-            let suffix = if anchor == self.home { String::new() } else { suffix_of(&self.home) };
+            let suffix = suffix_at(&anchor, &self.home);
             for dir in &names {
                 let name = dir.file_name().and_then(|name| name.to_str()?.strip_suffix(&suffix));
                 let Some(number) = name.and_then(|name| name.parse::<u64>().ok()) else { continue };
@@ -238,9 +257,9 @@ impl Node {
                 let journals = fs.list(&self.home.join(CHANGES_FOLDER)).unwrap_or_default();
                 let has_journal = journals
                     .iter()
-                    .filter_map(|it| parse_name(it))
+                    .filter_map(|journal| parse_name(journal))
                     .any(|(other, _)| other == number);
-                if !has_journal && files_below(fs, [dir.join(OLD).as_path()])?.is_empty() {
+                if !has_journal && files_below(fs, &[dir.join(OLD)])?.is_empty() {
                     remove_work_dir(fs, dir)?;
                 }
             }
@@ -248,51 +267,72 @@ impl Node {
         let _fails_unless_empty = fs.remove_dir(&self.home.join(CHANGES_FOLDER));
         Ok(())
     }
-}
 
-/// Copies the old files at `tops` into the new directory `dir`, durably. `None` if there are none.
-pub(super) fn copy_out(
-    fs: &dyn Fs,
-    tops: &[PathBuf],
-    dir: PathBuf,
-    observer: &mut dyn Observer,
-) -> Result<Option<PathBuf>, Error> {
-    let mut copied = Vec::new();
-    for top in tops {
-        let base = if top.ends_with(OLD) { top } else { parent_of(top) };
-        let is_copied = |(_, kind): &(PathBuf, _)| matches!(kind, FileKind::File | FileKind::Link);
-        let found = tree(fs, top)?.into_iter().filter(is_copied);
-        copied.extend(found.map(|(from, kind)| (from, kind, base)));
-    }
-    if copied.is_empty() {
-        return Ok(None);
-    }
-    let (partial, mut unsynced) = (with_suffix(&dir, ".partial"), Unsynced::default());
-    remove_tree(fs, &partial)?;
-    // A run that was killed may have created these directories without syncing their names.
-    let real = resolved(fs, parent_of(&dir));
-    let own = real.ancestors().take_while(|dir| !fs.is_mount_point(dir).unwrap_or_default());
-    own.filter(|dir| fs.list(parent_of(dir)).is_ok()).for_each(|dir| unsynced.add(dir));
-    let mut copy = || {
-        for (from, kind, base) in &copied {
-            let copy = unused_name(fs, &moved(from, base, &partial), "");
-            unsynced.create_dirs(fs, parent_of(&copy))?;
-            if *kind == FileKind::Link {
-                duplicate_link(fs, from, &copy)?;
-            } else {
-                duplicate(fs, (from, &copy), observer)?;
+    /// Durably copies the files at `tops` into a new directory in `to`, which is named after the node and
+    /// `suffix`. Returns that directory, or `None` if there are no files.
+    pub(super) fn copy_out(
+        &self,
+        tops: &[PathBuf],
+        to: &Path,
+        suffix: &str,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<String>, Error> {
+        let fs = self.fs();
+        let named = to.join(self.home.file_name().unwrap_or("node".as_ref()));
+        let dir = unused_name(fs, &named, suffix);
+        // The directory gets its final name only when it is complete.
+        let partial = with_suffix(&dir, ".partial");
+        let mut copies = Vec::new();
+        for top in tops {
+            let base = if top.ends_with(OLD) { top } else { parent_of(top) };
+            for (from, kind) in tree(fs, top)? {
+                if matches!(kind, FileKind::File | FileKind::Link) {
+                    copies.push((moved(&from, base, &partial), from, kind));
+                }
             }
-            unsynced.add(&copy);
         }
-        unsynced.sync(fs)?;
-        unsynced.rename(fs, &partial, &dir)?;
-        unsynced.sync(fs)
-    };
-    copy().inspect_err(|_| drop(remove_tree(fs, &partial)))?;
-    Ok(Some(dir))
+        if copies.is_empty() {
+            return Ok(None);
+        }
+        remove_tree(fs, &partial)?;
+
+        // A run that was killed may have created the directories above without syncing their names.
+        let mut unsynced = Unsynced::default();
+        for above in resolved(fs, parent_of(&dir)).ancestors() {
+            if fs.is_mount_point(above).unwrap_or_default() {
+                break;
+            }
+            if fs.list(parent_of(above)).is_ok() {
+                unsynced.add(above);
+            }
+        }
+        let mut copy_all = || {
+            for (place, from, kind) in &copies {
+                let copy = unused_name(fs, place, "");
+                unsynced.create_dirs(fs, parent_of(&copy))?;
+                if *kind == FileKind::Link {
+                    duplicate_link(fs, from, &copy)?;
+                } else {
+                    duplicate(fs, (from, &copy), observer)?;
+                }
+                unsynced.add(&copy);
+            }
+            unsynced.sync(fs)?;
+            unsynced.rename(fs, &partial, &dir)?;
+            unsynced.sync(fs)
+        };
+        copy_all().inspect_err(|_| drop(remove_tree(fs, &partial)))?;
+        Ok(Some(text(dir)))
+    }
 }
 
-/// The journal goes last, so that an interrupted run can be repeated. `revert` notices missing files.
+/// The refusal to move files into `to`, which would itself be discarded.
+pub(super) fn target_is_discarded(to: &Path) -> Error {
+    Error::Unfit(to.to_owned(), "this path is among the files to be discarded")
+}
+
+/// Removes the files of `change`. The journal goes last, so that an interrupted run can be repeated.
+/// `revert` notices if files are missing.
 fn remove(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
     for path in old_files(change) {
         // A directory that is half deleted must not pass for a complete one.
@@ -303,7 +343,7 @@ fn remove(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
                 .map_err(failed("remove", &path))?;
         }
         remove_tree(fs, &path)?;
-        // Only the journal knows that a file beside the log is an old one.
+        // Only the journal shows that a file beside the log is old, so its removal must be durable first.
         if !path.ends_with(OLD) {
             fs.sync_dir(parent_of(&path)).map_err(failed("remove", &path))?;
         }

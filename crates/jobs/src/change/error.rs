@@ -63,6 +63,11 @@ impl Error {
     pub fn is_locked(&self) -> bool {
         matches!(self, Error::Busy | Error::Store(StoreError::Locked { .. }))
     }
+
+    /// Marks an error after which the node may be only partly changed.
+    pub(super) fn into_unfinished(self) -> Error {
+        Error::Unfinished(Box::new(self))
+    }
 }
 
 impl From<Stopped> for Error {

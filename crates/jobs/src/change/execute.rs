@@ -1,21 +1,22 @@
-//! Takes a new change from its plan to its last rename.
+//! Carries out a new change: stages its files, records its journal, and makes its swaps.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::change::access::IntendedAccess;
-use crate::change::files::{failed, files_below, links_below};
+use crate::change::files::{failed, files_below, is_within, paths_below};
+use crate::change::interrupted::settle;
 use crate::change::inventory::{Inventory, Progress};
-use crate::change::plan::{Content, Plan};
-use crate::change::resume::{foreign_path, other_unfinished};
+use crate::change::plan::Plan;
 use crate::change::stage::Stage;
 use crate::change::switch::{self, Direction};
+use crate::change::trust::foreign_path;
 use crate::change::work_dirs::{WorkDirs, remove_results, remove_work_dir, share};
 use crate::change::{Change, Changed, Effect, Error, Lease, Origin};
 use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::store::journal::{Journal, JournalPath, Recorded, Status, VERSION};
-use crate::vfs::{FileKind, OpenMode, parent_of};
+use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
 impl Lease<'_> {
     /// Carries out `change`, if it loses no more than is `allowed`. Only the gate calls this.
@@ -35,24 +36,23 @@ impl Lease<'_> {
         }
         let mut intended = IntendedAccess::default();
         let Some(journal) = self.prepare(origin, change, &mut intended, observer)? else {
-            return Ok(Changed {
-                effect: Effect::AlreadyDone,
-                paths: Vec::new(),
-                loses: Vec::new(),
-                ..Changed::planned(change)
-            });
+            return Ok(Changed { conditions: change.conditions.clone(), ..Changed::unneeded() });
         };
-        let (home, number) = (self.node.home.clone(), self.work.number);
-        let mut recorded = Recorded { home, number, status: Status::Applying, journal };
+        let mut recorded = Recorded {
+            home: self.node.home.clone(),
+            number: self.work.number,
+            status: Status::Applying,
+            journal,
+        };
         self.record(&recorded)?;
         if let Err(error) = self.switch(&recorded, Direction::New, observer) {
             return Err(self.abandon(&recorded, error, observer));
         }
-        self.conclude(&mut recorded, Status::Applied)?;
+        self.conclude(&mut recorded, Direction::New)?;
         let server_access = change.recorded_modes.server_access;
         Ok(Changed {
             loses: change.losses.names(),
-            missing_grants: intended.missing(self.node.fs.as_ref(), server_access),
+            missing_grants: intended.missing(self.node.fs(), server_access),
             ..Changed::recorded(&recorded, Effect::Applied)
         })
     }
@@ -60,10 +60,10 @@ impl Lease<'_> {
     /// # Errors
     /// `OtherUnfinished` if an earlier change must be finished or reverted first.
     pub fn refuse_unfinished(&self) -> Result<(), Error> {
-        self.node.unfinished().map_or(Ok(()), |it| Err(other_unfinished(it)))
+        self.node.refuse_unfinished()
     }
 
-    /// Stages the new files. `None` if the node has these files already.
+    /// Stages the new files, and returns their journal. `None` if the node already has these files.
     fn prepare(
         &mut self,
         origin: &Origin,
@@ -72,57 +72,63 @@ impl Lease<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Journal>, Error> {
         let node = self.node.clone();
-        let (fs, plan) = (node.fs.as_ref(), Plan::of(&node, change)?);
-        let is_file_copy = |item: &super::plan::Item| {
-            let is_file = |path| fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File);
-            item.old == Some(FileKind::File)
-                && item.new.as_ref().is_some_and(|new| match new {
-                    Content::Copy(source) => is_file(source),
-                    other => !matches!(
-                        other,
-                        Content::Renamed(_) | Content::Link(_) | Content::Placeholder
-                    ),
-                })
-        };
-        let only_replaces_files = plan.items.iter().all(is_file_copy) && plan.handovers.is_empty();
+        let plan = Plan::of(&node, change)?;
+        let only_replaces_files = plan.only_replaces_files();
         if change.keep_in.is_some() && !(only_replaces_files && plan.items.len() == 1) {
             return Err(Error::Unfit(
                 node.home.clone(),
                 "the old log can be kept on another disk only if it is a single file",
             ));
         }
+
+        // The digests must be taken under the lock, because the copies are compared with them.
         let watched = plan.watched(change);
-        let sources = plan.items.iter().filter_map(|item| match &item.new {
-            Some(Content::Copy(source)) => Some(source.as_path()),
-            _ => None,
-        });
-        let sources: Vec<&Path> = sources.collect();
-        let watched_paths = || watched.iter().map(PathBuf::as_path);
-        self.lock(watched_paths().chain(sources.iter().copied()))?;
-        self.known.read(fs, watched_paths().chain(sources.iter().copied()), observer)?;
-        let before = self.known.part(watched_paths());
-        let copied = self
-            .known
-            .part(sources)
-            .0
-            .values()
-            .map(|file| file.size_bytes)
-            .fold(0, u64::saturating_add);
-        let replaced: BTreeSet<&Path> = plan.items.iter().map(|item| &*item.spot.real).collect();
-        let links = links_below(fs, watched_paths())?;
-        let untouched = before
-            .0
-            .keys()
-            .chain(&links)
-            .filter(|file| !file.ancestors().any(|it| replaced.contains(it)));
+        let sources = plan.copied_sources();
+        let inputs = [watched.as_slice(), &sources].concat();
+        self.lock(&inputs)?;
+        self.known.read(node.fs(), &inputs, observer)?;
+        let before = self.known.part(&watched);
+        let untouched = untouched_paths(node.fs(), &plan, &watched, &before)?;
         let mut journal = Journal {
+            before: before.text(&node.home),
+            watched: watched.into_iter().map(JournalPath).collect(),
+            untouched: Some(untouched),
+            handovers: plan.handovers.clone(),
+            ..self.new_journal(origin, change)
+        };
+
+        // Each copy is written, and read again.
+        let copied_bytes = self.known.part(&sources).size_bytes();
+        let mut progress = Progress::copying(copied_bytes.saturating_mul(2), observer)?;
+        let mut stage = Stage {
+            node: &node,
+            change,
+            work: &mut self.work,
+            known: &self.known,
+            after: before,
+            intended,
+            progress: &mut progress,
+        };
+        stage.run(&plan, &mut journal)?;
+        journal.after = stage.after.text(&node.home);
+        progress.finish()?;
+
+        // The draft of the journal needs a work directory in the home, even if no file is staged there.
+        self.work.at(&node.home)?;
+        journal.work_dirs = self.work.all().cloned().map(JournalPath).collect();
+        let changes_nothing =
+            only_replaces_files && journal.before == journal.after && change.old_suffix.is_none();
+        Ok(if changes_nothing { None } else { Some(journal) })
+    }
+
+    /// A journal that describes `change`, but has no paths or digests yet.
+    fn new_journal(&self, origin: &Origin, change: &Change) -> Journal {
+        Journal {
             version: VERSION,
             command: origin.command.clone(),
             request: origin.request.clone(),
             unix_s: self.clock.wall().as_secs(),
             conditions: change.conditions.clone(),
-            before: before.text(&node.home),
-            handovers: plan.handovers.clone(),
             keeps_elsewhere: change.keep_in.is_some(),
             loses_entries: change.losses.entries,
             converts: Some(change.converts),
@@ -131,53 +137,24 @@ impl Lease<'_> {
             position: change.position.clone(),
             redb_layout: change.redb_layout.clone(),
             fastlog_id: change.fastlog_id.clone(),
-            untouched: Some(untouched.cloned().map(JournalPath).collect()),
             ..Journal::default()
-        };
-        // Each copy is written, and read again.
-        let mut progress = Progress::copying(copied.saturating_mul(2), observer)?;
-        let (work, known) = (&mut self.work, &self.known);
-        let mut stage = Stage {
-            node: &node,
-            change,
-            work,
-            known,
-            after: before,
-            intended,
-            progress: &mut progress,
-        };
-        stage.run(&plan, &mut journal)?;
-        journal.after = stage.after.text(&node.home);
-        progress.finish()?;
-        self.work.at(&node.home)?;
-        journal.work_dirs = self.work.all().cloned().map(JournalPath).collect();
-        journal.watched = watched.into_iter().map(JournalPath).collect();
-        let is_same =
-            only_replaces_files && journal.before == journal.after && change.old_suffix.is_none();
-        Ok((!is_same).then_some(journal))
+        }
     }
 
     /// Makes the staged files and their journal durable, in this order.
     fn record(&mut self, change: &Recorded) -> Result<(), Error> {
-        let (fs, file) = (self.node.fs.as_ref(), change.file());
+        let fs = self.node.fs();
+        let file = change.file();
         let draft = self.work.at(&change.home)?.join("journal");
-        let written = change.to_bytes().and_then(|bytes| {
-            let opened = fs.open(&draft, OpenMode::CreateNew)?;
-            opened.write_at(0, &bytes)?;
-            let (own, nodes) = (fs.metadata(&draft)?.owner, fs.metadata(&change.home)?.owner);
-            // Nobody could carry out a journal of the node's owner that names the files of others.
-            let owner = foreign_path(fs, change, nodes.uid).map_or(nodes, |_| own);
-            share(fs, &change.home, &draft, owner);
-            opened.sync()
-        });
-        written.map_err(failed("write", &draft))?;
+        write_draft(fs, change, &draft).map_err(failed("write", &draft))?;
         self.work.unsynced.sync(fs)?;
         self.work.unsynced.rename(fs, &draft, &file)?;
         if let Err(error) = self.work.unsynced.sync(fs) {
-            // The staged files must outlive a journal that may reach the disk after all.
+            // The journal may reach the disk despite the error. The staged files must therefore be
+            // kept, unless its removal is known to be durable.
             if fs.remove(&file).is_err() {
                 self.work.keep();
-                return Err(Error::Unfinished(Box::new(error)));
+                return Err(error.into_unfinished());
             }
             if [&draft, &file].iter().any(|name| fs.sync_dir(parent_of(name)).is_err()) {
                 self.work.keep();
@@ -188,6 +165,11 @@ impl Lease<'_> {
         Ok(())
     }
 
+    /// Makes the swaps of `change` in `direction`.
+    ///
+    /// # Errors
+    /// `Opened` if a process has meanwhile opened a file that has left the node. The caller must then
+    /// undo the swaps.
     pub(super) fn switch(
         &mut self,
         change: &Recorded,
@@ -197,36 +179,39 @@ impl Lease<'_> {
         let journal = &change.journal;
         let incoming = journal.swaps().filter_map(|swap| swap.incoming.as_deref());
         let outgoing = journal.swaps().filter_map(|swap| swap.outgoing.as_deref());
-        let (mut entering, mut leaving): (Vec<&Path>, Vec<&Path>) =
-            (incoming.collect(), outgoing.collect());
+        let mut entering = Vec::from_iter(incoming);
+        let mut leaving = Vec::from_iter(outgoing);
         if direction == Direction::Old {
             std::mem::swap(&mut entering, &mut leaving);
         }
-        let fs = std::sync::Arc::clone(&self.node.fs);
+        let fs = self.fs();
         if journal.keeps_elsewhere {
             // A lock keeps its file open, and an open file keeps the space that the other log needs.
             self.locks.clear();
         } else {
-            self.lock(entering.into_iter().filter(|path| fs.symlink_metadata(path).is_ok()))?;
+            self.lock(entering.iter().filter(|path| fs.symlink_metadata(path).is_ok()))?;
         }
         self.known = Inventory::default();
         switch::run(fs.as_ref(), journal, direction, observer)?;
         // A server that waits for the lock has already opened the old log, and would write to it.
-        match fs.writer_of_any(&files_below(fs.as_ref(), leaving)?) {
+        match fs.writer_of_any(&files_below(fs.as_ref(), &leaving)?) {
             Some((_, holder)) => Err(Error::Opened(self.node.home.clone(), holder)),
             None => Ok(()),
         }
     }
 
-    /// Takes a change back that has failed with `error`, and removes all traces of it.
+    /// Undoes a change that has failed with `error`, and removes all traces of it. Returns the error to
+    /// report.
     fn abandon(&self, change: &Recorded, error: Error, observer: &mut dyn Observer) -> Error {
-        let (fs, file) = (self.node.fs.as_ref(), change.file());
-        let undone = switch::settle(fs, &change.journal)
+        let fs = self.node.fs();
+        let file = change.file();
+        let undone = settle(fs, &change.journal)
             .and_then(|()| switch::run(fs, &change.journal, Direction::Old, observer))
             .and_then(|()| fs.remove(&file).map_err(failed("remove", &file)));
         if undone.is_err() {
-            return Error::Unfinished(Box::new(error));
+            return error.into_unfinished();
         }
+        // The work directories must stay for as long as the journal could reappear after a power cut.
         if fs.sync_dir(parent_of(&file)).is_ok() {
             let _best_effort =
                 change.journal.work_dirs.iter().try_for_each(|dir| remove_work_dir(fs, dir));
@@ -234,8 +219,10 @@ impl Lease<'_> {
         error
     }
 
+    /// Durably renames the journal, whose name holds its status.
     pub(super) fn set_status(&self, change: &mut Recorded, status: Status) -> Result<(), Error> {
-        let (fs, old) = (self.node.fs.as_ref(), change.file());
+        let fs = self.node.fs();
+        let old = change.file();
         change.status = status;
         if old != change.file() {
             fs.rename(&old, &change.file()).map_err(failed("rename", &old))?;
@@ -243,14 +230,22 @@ impl Lease<'_> {
         fs.sync_dir(parent_of(&old)).map_err(failed("sync", parent_of(&old)))
     }
 
-    /// Records that the renames are done, and removes the files that nobody needs any more.
-    pub(super) fn conclude(&mut self, change: &mut Recorded, status: Status) -> Result<(), Error> {
-        self.set_status(change, status).map_err(|error| Error::Unfinished(Box::new(error)))?;
-        let fs = self.node.fs.as_ref();
+    /// Records that the swaps in `direction` are done, and removes the files that are no longer needed.
+    pub(super) fn conclude(
+        &mut self,
+        change: &mut Recorded,
+        direction: Direction,
+    ) -> Result<(), Error> {
+        let status = match direction {
+            Direction::New => Status::Applied,
+            Direction::Old => Status::Reverted,
+        };
+        self.set_status(change, status).map_err(Error::into_unfinished)?;
+        let fs = self.node.fs();
         for dir in &change.journal.work_dirs {
-            let _discard_removes_it = match status {
-                Status::Reverted => remove_work_dir(fs, dir),
-                _ => remove_results(fs, dir),
+            let _discard_removes_it = match direction {
+                Direction::New => remove_results(fs, dir),
+                Direction::Old => remove_work_dir(fs, dir),
             };
         }
         self.node.changes.retain(|other| other.number != change.number);
@@ -259,4 +254,30 @@ impl Lease<'_> {
         self.work = WorkDirs::new(&self.node);
         Ok(())
     }
+}
+
+/// The files (from `before`) and the links below the `watched` paths that `plan` leaves alone.
+fn untouched_paths(
+    fs: &dyn Fs,
+    plan: &Plan<'_>,
+    watched: &[PathBuf],
+    before: &Inventory,
+) -> Result<Vec<JournalPath>, Error> {
+    let replaced = BTreeSet::from_iter(plan.items.iter().map(|item| &*item.spot.real));
+    let links = paths_below(fs, watched, FileKind::Link)?;
+    let untouched = before.0.keys().chain(&links).filter(|path| !is_within(path, &replaced));
+    Ok(untouched.cloned().map(JournalPath).collect())
+}
+
+/// Writes and syncs the journal of `change` under the temporary name `draft`.
+fn write_draft(fs: &dyn Fs, change: &Recorded, draft: &Path) -> std::io::Result<()> {
+    let bytes = change.to_bytes()?;
+    let file = fs.open(draft, OpenMode::CreateNew)?;
+    file.write_at(0, &bytes)?;
+    let creator = fs.metadata(draft)?.owner;
+    let node_owner = fs.metadata(&change.home)?.owner;
+    // A journal that belongs to the node's owner is not trusted if it names the files of other users.
+    let names_foreign_path = foreign_path(fs, change, node_owner.uid).is_some();
+    share(fs, &change.home, draft, if names_foreign_path { creator } else { node_owner });
+    file.sync()
 }

@@ -1,9 +1,10 @@
 //! The file operations that the parts of the executor share.
 
+use std::borrow::Borrow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io;
-use std::ops::Range;
+use std::ops::{Deref, Range};
 use std::path::{Path, PathBuf};
 
 use crate::change::Error;
@@ -38,6 +39,38 @@ pub(super) fn exists(fs: &dyn Fs, path: &Path) -> Result<bool, Error> {
     Ok(kind_of(fs, path)?.is_some())
 }
 
+/// Whether `path` leads to a directory.
+pub(super) fn is_dir(fs: &dyn Fs, path: &Path) -> bool {
+    fs.metadata(path).is_ok_and(|found| found.kind == FileKind::Dir)
+}
+
+/// Whether `path` leads to a regular file.
+pub(super) fn is_file(fs: &dyn Fs, path: &Path) -> bool {
+    fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File)
+}
+
+/// Whether `file` was modified after `other`. A file that cannot be accessed counts as the older one.
+pub(super) fn is_newer(fs: &dyn Fs, file: &Path, other: &Path) -> bool {
+    let modified = |path| fs.metadata(path).ok().map(|found| found.modified_unix_ns);
+    modified(file) > modified(other)
+}
+
+/// The total size of those `files` that can be accessed.
+pub(super) fn total_bytes(fs: &dyn Fs, files: &[impl Deref<Target = Path>]) -> u64 {
+    let sizes = files.iter().filter_map(|file| Some(fs.metadata(file).ok()?.size_bytes));
+    sizes.fold(0, u64::saturating_add)
+}
+
+/// Whether `path` is at or below one of the `tops`.
+pub(super) fn is_within(path: &Path, tops: &BTreeSet<impl Borrow<Path> + Ord>) -> bool {
+    path.ancestors().any(|ancestor| tops.contains(ancestor))
+}
+
+/// A path as reports show it.
+pub(super) fn text(path: impl AsRef<Path>) -> String {
+    path.as_ref().to_string_lossy().into_owned()
+}
+
 /// The paths in `dir`, without the folders that belong to raftlog or to the file system.
 pub(super) fn children(fs: &dyn Fs, dir: &Path) -> Result<Vec<PathBuf>, Error> {
     let listed = fs.list(dir).map_err(failed("list", dir))?;
@@ -47,7 +80,8 @@ pub(super) fn children(fs: &dyn Fs, dir: &Path) -> Result<Vec<PathBuf>, Error> {
 
 /// `top` and everything below it, parents first. Links are not followed.
 pub(super) fn tree(fs: &dyn Fs, top: &Path) -> Result<Vec<(PathBuf, FileKind)>, Error> {
-    let (mut found, mut waiting) = (Vec::new(), vec![top.to_owned()]);
+    let mut found = Vec::new();
+    let mut waiting = vec![top.to_owned()];
     while let Some(path) = waiting.pop() {
         let Some(kind) = kind_of(fs, &path)? else { continue };
         if kind == FileKind::Dir {
@@ -62,24 +96,17 @@ pub(super) fn tree(fs: &dyn Fs, top: &Path) -> Result<Vec<(PathBuf, FileKind)>, 
 }
 
 /// The regular files at or below these paths, sorted.
-pub(super) fn files_below<'p>(
+pub(super) fn files_below(
     fs: &dyn Fs,
-    tops: impl IntoIterator<Item = &'p Path>,
+    tops: &[impl Deref<Target = Path>],
 ) -> Result<Vec<PathBuf>, Error> {
-    paths_below(fs, &mut tops.into_iter(), FileKind::File)
+    paths_below(fs, tops, FileKind::File)
 }
 
-/// The symbolic links at or below these paths, sorted.
-pub(super) fn links_below<'p>(
+/// The paths of the `wanted` kind at or below `tops`, sorted.
+pub(super) fn paths_below(
     fs: &dyn Fs,
-    tops: impl IntoIterator<Item = &'p Path>,
-) -> Result<Vec<PathBuf>, Error> {
-    paths_below(fs, &mut tops.into_iter(), FileKind::Link)
-}
-
-fn paths_below(
-    fs: &dyn Fs,
-    tops: &mut dyn Iterator<Item = &Path>,
+    tops: &[impl Deref<Target = Path>],
     wanted: FileKind,
 ) -> Result<Vec<PathBuf>, Error> {
     let mut paths = BTreeSet::new();
@@ -98,7 +125,8 @@ pub(super) fn moved(path: &Path, from: &Path, to: &Path) -> PathBuf {
 /// Copies a file without its holes. The caller syncs the copy.
 pub(super) fn copy_contents(
     fs: &dyn Fs,
-    (from, to): (&Path, &Path),
+    from: &Path,
+    to: &Path,
     progress: &mut Progress<'_>,
 ) -> Result<Box<dyn VfsFile>, Error> {
     let copy = fs.open(to, OpenMode::CreateNew).map_err(failed("create", to))?;
@@ -118,10 +146,11 @@ pub(crate) fn duplicate(
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
     let found = fs.metadata(from).map_err(failed("access", from))?;
+    // The bytes are counted three times: for the copy, and for the digest of each file.
     let mut progress = Progress::copying(found.size_bytes.saturating_mul(3), observer)?;
-    let copy = copy_contents(fs, (from, to), &mut progress)?;
+    let copy = copy_contents(fs, from, to, &mut progress)?;
     let _needs_root = copy_access(fs, from, to, ALL_BITS);
-    // The disk writes the copy meanwhile.
+    // The original is read before the sync, so that the disk can write the copy meanwhile.
     let original = digest_of_file(fs, from, &mut progress)?;
     copy.sync().map_err(failed("sync", to))?;
     if original != digest_of_file(fs, to, &mut progress)? {
@@ -140,7 +169,7 @@ pub(crate) fn copy_unchecked(
     let found = fs.metadata(from).map_err(failed("access", from))?;
     let mut progress = Progress::copying(found.size_bytes, observer)?;
     // This sync is not needed for safety, but it leaves less for the sync of the update.
-    copy_contents(fs, (from, to), &mut progress)?.sync().map_err(failed("sync", to))?;
+    copy_contents(fs, from, to, &mut progress)?.sync().map_err(failed("sync", to))?;
     progress.finish()
 }
 
@@ -199,7 +228,7 @@ pub(crate) fn update_duplicate(
     progress.finish()
 }
 
-/// The first range from `offset` on that is no hole in at least one of two files.
+/// The first range from `offset` on that is not a hole in at least one of two files.
 fn stored_in_either(
     one: &dyn VfsFile,
     other: &dyn VfsFile,

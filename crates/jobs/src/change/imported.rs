@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::change::Node;
 use crate::change::discard::size_of;
-use crate::store::journal::resolved;
+use crate::change::files::text;
 use crate::store::target::placeholder::Placeholder;
 
 /// The application's old store, from a copy of which a rollback with `export_to` starts.
@@ -26,14 +26,13 @@ pub struct ImportedStore {
 impl Node {
     /// The imported stores of the node's logs. No store is opened, so they may have any format.
     pub fn imported_stores(&self) -> Vec<ImportedStore> {
-        let fs = self.fs.as_ref();
+        let fs = self.fs();
         let placeholders = self
-            .logs
-            .iter()
-            .filter_map(|log| Placeholder::near(fs, &resolved(fs, &log.path), &self.home));
+            .log_paths()
+            .filter_map(|log| Placeholder::near(fs, &self.resolved(log), &self.home));
         let stores = BTreeSet::from_iter(placeholders.filter_map(|found| found.imported_store(fs)));
         let describe = |path: PathBuf| ImportedStore {
-            path: path.to_string_lossy().into_owned(),
+            path: text(&path),
             exists: fs.metadata(&path).is_ok(),
             bytes: size_of(fs, &[path]),
         };

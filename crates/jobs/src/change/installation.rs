@@ -13,11 +13,10 @@ use crate::change::rollback_place::rollback_place;
 use crate::change::{Change, Error, Lease, Log, Node};
 use crate::event::Observer;
 use crate::model::change::{Action, Losses};
-use crate::store::journal::resolved;
 use crate::store::open::app_files::usual_fastlog;
 use crate::store::open::recognise;
 use crate::store::target::placeholder::{self, Placeholder};
-use crate::store::{Format, Found, OpenOptions, Recognised};
+use crate::store::{Format, Found, OpenOptions, Recognised, servers};
 use crate::vfs::{Fs, parent_of};
 
 /// The action that takes the redb log at `log` out of use. Its path must not be left free, because the old
@@ -61,32 +60,34 @@ impl Installation {
         let options = OpenOptions { format: None, ..options.clone() };
         let result = match recognise(&node.fs, &self.result, &options) {
             Ok(Found::Store(found)) => *found,
-            Ok(_) => {
-                return Err(Error::Unfit(
-                    self.result.clone(),
-                    "this is an archive, not a result that can be applied",
-                ));
-            }
+            Ok(_) => return Err(self.unfit("this is an archive, not a result that can be applied")),
             Err(error) => return Err(Error::Unrecognised(self.result.clone(), Box::new(error))),
         };
         let own = node.description().ok_or_else(|| {
             Error::Unfit(node.home.clone(), "raftlog cannot determine which of its logs to replace")
         })?;
-        let fs = node.fs.as_ref();
-        if [&own.store, &node.home].iter().any(|it| resolved(fs, it) == resolved(fs, &self.result))
-        {
-            return Err(Error::Unfit(
-                self.result.clone(),
-                "this is the node itself, not a result that can be applied",
-            ));
+        let is_result = |path: &Path| node.resolved(path) == node.resolved(&self.result);
+        if is_result(&own.store) || is_result(&node.home) {
+            return Err(self.unfit("this is the node itself, not a result that can be applied"));
         }
-        let mut change = match result.store == self.result {
-            true => self.of_log(node, own, result.format)?,
-            false => of_directory(node, own, &result)?,
+        let mut change = if result.store == self.result {
+            self.of_log(node, own, result.format)?
+        } else {
+            of_directory(node, own, &result)?
         };
-        let also = self.also.iter().cloned().map(|(new, at)| Action::Install { new, at });
-        change.actions.extend(also.chain(self.set_aside.iter().cloned().map(Action::SetAside)));
-        Ok(Change { losses: self.losses, ..change })
+        change
+            .actions
+            .extend(self.also.iter().cloned().map(|(new, at)| Action::Install { new, at }));
+        Ok(self.with_removals_and_losses(change))
+    }
+
+    fn unfit(&self, why: &'static str) -> Error {
+        Error::Unfit(self.result.clone(), why)
+    }
+
+    fn with_removals_and_losses(&self, mut change: Change) -> Change {
+        change.actions.extend(self.set_aside.iter().cloned().map(Action::SetAside));
+        Change { losses: self.losses, ..change }
     }
 
     /// As [`Installation::change`], but in a dry run the result need not exist.
@@ -104,9 +105,8 @@ impl Installation {
         }
         let log = node.description().map(|found| found.store.clone());
         let at = self.at.clone().or(log).unwrap_or(node.home.clone());
-        let mut change = Change::of([Action::Install { new: self.result.clone(), at }]);
-        change.actions.extend(self.set_aside.iter().cloned().map(Action::SetAside));
-        Ok(Change { losses: self.losses, ..change })
+        let install = Action::Install { new: self.result.clone(), at };
+        Ok(self.with_removals_and_losses(Change::of([install])))
     }
 
     /// Where a log in `format` is installed in the node that `own` describes.
@@ -122,72 +122,70 @@ impl Installation {
         if let Some(at) = &self.at {
             return Ok(at.clone());
         }
-        let log = &own.store;
-        let by_server = || {
-            let opens = own
-                .server()
-                .filter(|it| it.store(format).is_some())
-                .map(|_| crate::store::servers::all())?;
-            let spots =
-                opens.flat_map(|it| it.log.opens).filter(|spot| spot.format == Some(format));
-            spots
-                .filter_map(|spot| Some(log.with_file_name(Path::new(spot.path).file_name()?)))
-                .next()
-        };
-        let usual = match (own.format, format) {
-            (old, new) if old == new => None,
-            (Format::Redb, Format::FastLog) => Some(usual_fastlog(log)),
-            (Format::FastLog, Format::Redb) => Some(rollback_place(&node.fs, own)?),
-            _ => by_server(),
-        };
-        Ok(usual.unwrap_or_else(|| log.clone()))
+        Ok(match (own.format, format) {
+            (old, new) if old == new => own.store.clone(),
+            (Format::Redb, Format::FastLog) => usual_fastlog(&own.store),
+            (Format::FastLog, Format::Redb) => rollback_place(&node.fs, own)?,
+            _ => place_by_server(own, format).unwrap_or_else(|| own.store.clone()),
+        })
     }
 
+    /// The change for a result that is a single log in `format`.
     fn of_log(&self, node: &Node, own: &Recognised, format: Format) -> Result<Change, Error> {
-        let (fs, log) = (node.fs.as_ref(), &own.store);
+        let fs = node.fs();
         let at = self.place(node, own, format)?;
         let mut change = Change::default();
-        let is_in_place = resolved(fs, &at) == resolved(fs, &self.result);
+        let is_in_place = node.resolved(&at) == node.resolved(&self.result);
         if !is_in_place {
             change.actions.push(Action::Install { new: self.result.clone(), at: at.clone() });
         }
-        if resolved(fs, &at) != resolved(fs, log) {
+        let log_moves = node.resolved(&at) != node.resolved(&own.store);
+        if log_moves {
             let is_free = children(fs, &at).is_ok_and(|names| names.is_empty())
                 || fs.metadata(&at).is_err()
                 || placeholder::read(fs, &at).is_ok_and(|target| target.is_some());
             if !is_free && !is_in_place {
-                return Err(Error::Unfit(
-                    at,
-                    "the new log must be installed at this path, but the path already exists",
-                ));
+                let why = "the new log must be installed at this path, but the path already exists";
+                return Err(Error::Unfit(at, why));
             }
-            change.actions.extend(match (own.format, format) {
-                (Format::Redb, Format::FastLog) if fs.list(log).is_err() => {
-                    vec![
-                        replace_with_placeholder(fs, log, &at),
-                        Action::SetAside(placeholder::unfinished_import(&at)),
-                    ]
-                }
-                (Format::FastLog, Format::FastLog)
-                    if let Some(found) = Placeholder::near(fs, log, &own.path) =>
-                {
-                    vec![
-                        replace_with_placeholder(fs, &found.path, &at),
-                        Action::SetAside(log.clone()),
-                    ]
-                }
-                _ => vec![Action::SetAside(log.clone())],
-            });
+            change.actions.extend(retire_old_log(fs, own, &at, format));
         }
         change.new_log = Some(Log::new(at, format));
         Ok(change)
     }
 }
 
-/// Replaces the folder of the log, and the state file. The other files of a node, such as its gossip
-/// keys, stay.
+/// The path beside the log `own` at which servers look for a log in `format`. `None` unless the node's
+/// server supports that format.
+fn place_by_server(own: &Recognised, format: Format) -> Option<PathBuf> {
+    own.server()?.store(format)?;
+    let spots = servers::all().flat_map(|server| server.log.opens);
+    let mut spots = spots.filter(|spot| spot.format == Some(format));
+    let name = spots.find_map(|spot| Path::new(spot.path).file_name())?;
+    Some(own.store.with_file_name(name))
+}
+
+/// The actions that take the log `own` out of use, when a log in `format` is installed at another path, `at`.
+fn retire_old_log(fs: &dyn Fs, own: &Recognised, at: &Path, format: Format) -> Vec<Action> {
+    let log = &own.store;
+    match (own.format, format) {
+        (Format::Redb, Format::FastLog) if fs.list(log).is_err() => vec![
+            replace_with_placeholder(fs, log, at),
+            Action::SetAside(placeholder::unfinished_import(at)),
+        ],
+        // The placeholder of an earlier conversion must lead to the new path.
+        (Format::FastLog, Format::FastLog)
+            if let Some(found) = Placeholder::near(fs, log, &own.path) =>
+        {
+            vec![replace_with_placeholder(fs, &found.path, at), Action::SetAside(log.clone())]
+        }
+        _ => vec![Action::SetAside(log.clone())],
+    }
+}
+
+/// The change for a result that is a data directory. It replaces the folder of the log, and the state
+/// file. The other files of a node, such as its gossip keys, stay.
 fn of_directory(node: &Node, own: &Recognised, result: &Recognised) -> Result<Change, Error> {
-    let fs = node.fs.as_ref();
     let unfit = |why| Error::Unfit(result.path.clone(), why);
     let top = own.data_dir.as_ref().ok_or_else(|| {
         unfit("this is a data directory, but the path given for the node is only a log")
@@ -196,9 +194,10 @@ fn of_directory(node: &Node, own: &Recognised, result: &Recognised) -> Result<Ch
         .store
         .strip_prefix(&result.path)
         .map_err(|_| unfit("its log is outside the directory"))?;
-    let folder = log.parent().filter(|it| it.file_name().is_some()).unwrap_or(log);
+    // A log that lies directly in the data directory is replaced alone.
+    let folder = log.parent().filter(|dir| dir.file_name().is_some()).unwrap_or(log);
     let own_folder = parent_of(own.server_place.as_ref().unwrap_or(&own.store));
-    if folder != log && resolved(fs, own_folder) != resolved(fs, &top.join(folder)) {
+    if folder != log && node.resolved(own_folder) != node.resolved(&top.join(folder)) {
         return Err(unfit(
             "its log is in a different subdirectory than the node's log, so it belongs to another \
              kind of server",
@@ -207,12 +206,13 @@ fn of_directory(node: &Node, own: &Recognised, result: &Recognised) -> Result<Ch
     let state_file = result
         .server()
         .or(own.server())
-        .and_then(|it| it.files.state_file)
-        .map(|it| Path::new(it.name));
+        .and_then(|server| server.files.state_file)
+        .map(|file| Path::new(file.name));
     let mut change = Change::default();
     for part in [folder].into_iter().chain(state_file) {
-        let (new, at) = (result.path.join(part), top.join(part));
-        change.actions.push(if exists(fs, &new)? {
+        let new = result.path.join(part);
+        let at = top.join(part);
+        change.actions.push(if exists(node.fs(), &new)? {
             Action::Install { new, at }
         } else {
             Action::SetAside(at)
@@ -246,6 +246,7 @@ impl Fingerprint {
         Fingerprint::reading(node, &mut Inventory::default(), change, losses, observer)
     }
 
+    /// Like [`Fingerprint::of`], but reuses and extends the digests in `known`.
     fn reading(
         node: &Node,
         known: &mut Inventory,
@@ -253,24 +254,24 @@ impl Fingerprint {
         losses: Losses,
         observer: &mut dyn Observer,
     ) -> Result<Fingerprint, Error> {
-        let (fs, watched) = (node.fs.as_ref(), node.watched());
-        let watched = || watched.iter().map(PathBuf::as_path);
-        known.read(fs, watched(), observer)?;
+        let fs = node.fs();
+        let watched = node.watched();
+        known.read(fs, &watched, observer)?;
         let mut hasher = Xxh3::new();
         hasher.update(losses.names().concat().as_bytes());
         for action in change.iter().flat_map(|change| &change.actions) {
-            for path in targets_of(action).into_iter().map(|path| resolved(fs, path)) {
+            for path in targets_of(action).into_iter().map(|path| node.resolved(path)) {
                 hasher.update(
                     path.strip_prefix(&node.home).unwrap_or(&path).as_os_str().as_encoded_bytes(),
                 );
             }
             if let Action::Install { new, .. } = action {
                 let new = fs.canonicalize(new).map_err(failed("access", new))?;
-                known.read(fs, [new.as_path()], observer)?;
-                hasher.update(&known.part([new.as_path()]).digest(&new).to_le_bytes());
+                known.read(fs, &[new.as_path()], observer)?;
+                hasher.update(&known.part(&[new.as_path()]).digest(&new).to_le_bytes());
             }
         }
-        let of_node = known.part(watched()).digest(&node.home) as u64;
+        let of_node = known.part(&watched).digest(&node.home) as u64;
         Ok(Fingerprint { node: of_node, result: change.map(|_| hasher.digest()), losses })
     }
 
@@ -279,7 +280,7 @@ impl Fingerprint {
         self.losses
     }
 
-    /// Whether the result is exactly the one that raftlog wrote and compared, if this matches.
+    /// Whether a match proves that the result is exactly what raftlog wrote and compared.
     pub(crate) fn covers_result(self) -> bool {
         self.result.is_some()
     }
@@ -297,7 +298,7 @@ impl Lease<'_> {
         change: &Change,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
-        let change = expected.result.map(|_| change);
+        let change = expected.covers_result().then_some(change);
         let found =
             Fingerprint::reading(&self.node, &mut self.known, change, expected.losses, observer)?;
         if found.node != expected.node {
@@ -313,8 +314,14 @@ const LOSSES: [Losses; 4] = [Losses::NONE, Losses::ENTRIES, Losses::VOTE, Losses
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.node)?;
-        self.result.iter().try_for_each(|result| write!(f, "{result:016x}"))?;
-        write!(f, "-{}", LOSSES.iter().position(|it| *it == self.losses).unwrap_or_default())
+        if let Some(result) = self.result {
+            write!(f, "{result:016x}")?;
+        }
+        write!(
+            f,
+            "-{}",
+            LOSSES.iter().position(|losses| *losses == self.losses).unwrap_or_default()
+        )
     }
 }
 
@@ -322,19 +329,21 @@ impl FromStr for Fingerprint {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Fingerprint, &'static str> {
-        let parse = || {
-            let (digests, losses) = text.split_once('-')?;
-            let (node, result) =
-                digests.split_at_checked(16).filter(|(_, it)| matches!(it.len(), 0 | 16))?;
-            Some(Fingerprint {
-                node: u64::from_str_radix(node, 16).ok()?,
-                result: (!result.is_empty())
-                    .then(|| u64::from_str_radix(result, 16))
-                    .transpose()
-                    .ok()?,
-                losses: *LOSSES.get(losses.parse::<usize>().ok()?)?,
-            })
-        };
-        parse().ok_or("expected the complete fingerprint that raftlog printed with the result")
+        parse_fingerprint(text)
+            .ok_or("expected the complete fingerprint that raftlog printed with the result")
     }
+}
+
+fn parse_fingerprint(text: &str) -> Option<Fingerprint> {
+    let (digests, losses) = text.split_once('-')?;
+    let (node, result) = digests.split_at_checked(16)?;
+    Some(Fingerprint {
+        node: u64::from_str_radix(node, 16).ok()?,
+        result: match result.len() {
+            0 => None,
+            16 => Some(u64::from_str_radix(result, 16).ok()?),
+            _ => return None,
+        },
+        losses: *LOSSES.get(losses.parse::<usize>().ok()?)?,
+    })
 }

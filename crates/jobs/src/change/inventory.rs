@@ -1,13 +1,14 @@
 //! Digests of files, which show whether a node or a result is still what it was.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
 use xxhash_rust::xxh3::{Xxh3, xxh3_128_with_seed};
 
 use crate::change::Error;
-use crate::change::files::{failed, files_below, moved};
-use crate::change::switch::marker;
+use crate::change::barrier::marker;
+use crate::change::files::{failed, files_below, moved, total_bytes};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::{first_nonzero, set_len};
 use crate::store::target::CHANGES_FOLDER;
@@ -60,7 +61,8 @@ pub(super) fn for_each_block(
 ) -> Result<u64, Error> {
     let file = fs.open(path, OpenMode::Read).map_err(failed("open", path))?;
     let size = file.size().map_err(failed("read", path))?;
-    let (mut offset, mut block) = (0, Vec::new());
+    let mut offset = 0;
+    let mut block = Vec::new();
     while let Some(stored) = file.stored_from(offset).map_err(failed("read", path))?
         && offset < size
     {
@@ -120,17 +122,15 @@ pub(super) struct Inventory(pub BTreeMap<PathBuf, FileDigest>);
 
 impl Inventory {
     /// Adds the files at or below `tops` that it does not have yet.
-    pub fn read<'p>(
+    pub fn read(
         &mut self,
         fs: &dyn Fs,
-        tops: impl IntoIterator<Item = &'p Path>,
+        tops: &[impl Deref<Target = Path>],
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
         let mut files = files_below(fs, tops)?;
         files.retain(|file| !self.0.contains_key(file));
-        let sizes = files.iter().filter_map(|file| Some(fs.metadata(file).ok()?.size_bytes));
-        let mut progress =
-            Progress::start(Phase::Reading, sizes.fold(0, u64::saturating_add), observer)?;
+        let mut progress = Progress::start(Phase::Reading, total_bytes(fs, &files), observer)?;
         for file in files {
             let digest = digest_of_file(fs, &file, &mut progress)?;
             self.0.insert(file, digest);
@@ -149,10 +149,15 @@ impl Inventory {
         from.map(|(path, digest)| (path.as_path(), *digest)).filter(move |(path, _)| is_own(path))
     }
 
-    /// The part of it that is at or below `tops`.
-    pub fn part<'p>(&self, tops: impl IntoIterator<Item = &'p Path>) -> Inventory {
-        let files = tops.into_iter().flat_map(|top| self.below(top));
+    /// The digests of the files at or below `tops`.
+    pub fn part(&self, tops: &[impl Deref<Target = Path>]) -> Inventory {
+        let files = tops.iter().flat_map(|top| self.below(top));
         Inventory(files.map(|(path, digest)| (path.to_owned(), digest)).collect())
+    }
+
+    /// The total size of the files.
+    pub fn size_bytes(&self) -> u64 {
+        self.0.values().map(|file| file.size_bytes).fold(0, u64::saturating_add)
     }
 
     /// Adds what `other` has at or below `from`, as if that had moved to `to`.
@@ -163,8 +168,12 @@ impl Inventory {
     /// One digest of all files, with their paths from `home` on. Empty files and the markers of barriers
     /// are left out: they hold no data, and a start that fails may create an empty file.
     pub fn digest(&self, home: &Path) -> u128 {
-        let (mut hasher, marker) = (Xxh3::new(), FileDigest::of_marker());
-        for (path, file) in self.0.iter().filter(|(_, it)| it.size_bytes > 0 && **it != marker) {
+        let mut hasher = Xxh3::new();
+        let marker = FileDigest::of_marker();
+        for (path, file) in &self.0 {
+            if file.size_bytes == 0 || *file == marker {
+                continue;
+            }
             hasher.update(path.strip_prefix(home).unwrap_or(path).as_os_str().as_encoded_bytes());
             hasher.update(&[0]);
             hasher.update(&file.size_bytes.to_le_bytes());

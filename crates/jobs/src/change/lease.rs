@@ -2,11 +2,13 @@
 
 mod log_folder;
 
+use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::change::files::{exists, failed, files_below};
+use crate::change::files::{exists, files_below};
 use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
@@ -17,10 +19,11 @@ use crate::store::open::lock_shared;
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::{OpenStore, StoreError};
 use crate::vfs::overlay::Overlay;
-use crate::vfs::{Clock, Fs, Held, LockError, parent_of};
+use crate::vfs::{Clock, Fs, Held, parent_of};
 
-/// Of the files below one path, this many are locked. The names of segments sort before those of the
-/// files that servers lock, and etcd always locks its newest segment.
+/// Of the files in one folder, this many are locked, from the last name backwards.
+/// The names of segments sort before those of the files that servers lock, and etcd always locks its
+/// newest segment.
 const LOCKS_MAX: usize = 16;
 
 /// A node that no server uses and no other raftlog changes, until this is dropped.
@@ -42,19 +45,15 @@ impl<'c> Lease<'c> {
     /// # Errors
     /// See [`Error::is_locked`].
     pub fn take(node: Node, clock: &'c dyn Clock) -> Result<Lease<'c>, Error> {
-        let folder = node.home.join(CHANGES_FOLDER);
-        let claim = node.fs.claim(&folder).map_err(|error| match error {
-            LockError::Held(_) => Error::Busy,
-            LockError::Io(error) => failed("lock", &folder)(error),
-        })?;
+        let claim = node.claim()?;
         // Another raftlog may have finished between the look at the node and the claim.
         if node.changes.iter().any(|change| node.fs.symlink_metadata(&change.file()).is_err()) {
             return Err(Error::Busy);
         }
         let mut watched = node.watched();
-        watched.extend(
-            node.unfinished().iter().flat_map(|it| &it.journal.watched).map(|it| it.0.clone()),
-        );
+        if let Some(unfinished) = node.unfinished() {
+            watched.extend(unfinished.journal.watched.iter().map(|path| path.0.clone()));
+        }
         let work = WorkDirs::new(&node);
         let mut lease = Lease {
             node,
@@ -65,14 +64,14 @@ impl<'c> Lease<'c> {
             locks: Vec::new(),
             _claim: claim,
         };
-        lease.lock(watched.iter().map(PathBuf::as_path))?;
+        lease.lock(&watched)?;
         lease.refuse_replaced_files(&watched)?;
         Ok(lease)
     }
 
-    /// A server whose files were replaced under it holds no lock on the new ones.
+    /// Refuses a server whose files were replaced while it runs. It holds no lock on the new files.
     fn refuse_replaced_files(&self, watched: &[PathBuf]) -> Result<(), StoreError> {
-        let fs = self.node.fs.as_ref();
+        let fs = self.node.fs();
         for finding in stores_in_use(fs, &self.node.home, self.node.present_log()) {
             let Some(file) = finding.file() else { continue };
             // The directory of a log may have the files of other programs too.
@@ -126,7 +125,7 @@ impl<'c> Lease<'c> {
             return Ok(anchor.join(CHANGES_FOLDER).with_extension(work_dirs::RESULT));
         }
         let first = self.work.at(&anchor)?.join(work_dirs::RESULT);
-        Ok(crate::store::unused_name(self.node.fs.as_ref(), &first, ""))
+        Ok(crate::store::unused_name(self.node.fs(), &first, ""))
     }
 
     /// For a dry run whose plan has passed the gate. From now on, all that is written to the node stays in
@@ -146,7 +145,7 @@ impl<'c> Lease<'c> {
         let mut sources = self.node.watched();
         sources.retain(|path| self.node.fs.metadata(path).is_ok());
         sources.extend_from_slice(bases);
-        sources.iter().all(|path| rehearsal::fits_in_memory(self.node.fs.as_ref(), path))
+        sources.iter().all(|path| rehearsal::fits_in_memory(self.node.fs(), path))
     }
 
     /// A path for a file that stays with the next change, until that is reverted or discarded.
@@ -156,30 +155,32 @@ impl<'c> Lease<'c> {
 
     /// Gives such a file to the owner of the node, and to nobody else.
     pub(crate) fn share_attachment(&self, path: &Path) {
-        let fs = self.node.fs.as_ref();
+        let fs = self.node.fs();
         if let (Ok(home), Ok(file)) = (fs.metadata(&self.node.home), fs.metadata(path)) {
             let _needs_root = fs.hand_over(path, home.owner, file.mode);
         }
     }
 
     /// Refuses if a process writes a file at or below `paths`, and keeps servers from opening them.
-    pub(super) fn lock<'p>(
+    pub(super) fn lock<'p, P: Deref<Target = Path> + 'p>(
         &mut self,
-        paths: impl IntoIterator<Item = &'p Path>,
+        paths: impl IntoIterator<Item = &'p P>,
     ) -> Result<(), Error> {
-        let (fs, mut all) = (self.node.fs.as_ref(), Vec::new());
-        let mut by_folder = std::collections::BTreeMap::<PathBuf, usize>::new();
+        let fs = self.node.fs();
+        let mut all = Vec::new();
         let mut missing = Vec::new();
-        for path in paths {
+        for path in paths.into_iter().map(P::deref) {
             if !exists(fs, path)? {
                 missing.push(path);
             }
-            all.extend(files_below(fs, [path])?);
+            all.extend(files_below(fs, &[path])?);
         }
+        // A server may still be using a file that has been deleted.
         if let Some((position, holder)) = fs.user_of_any_deleted(&missing) {
             return Err(StoreError::Locked { path: missing[position].to_owned(), holder }.into());
         }
         all.sort();
+        let mut by_folder = BTreeMap::<PathBuf, usize>::new();
         for file in all.iter().rev() {
             let locked = by_folder.entry(parent_of(file).to_owned()).or_default();
             *locked += 1;

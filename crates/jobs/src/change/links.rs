@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::change::files::text;
 use crate::change::{Changed, Node};
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::servers::may_be_application;
@@ -14,17 +15,18 @@ const NAMES_MAX: usize = 100_000;
 impl Node {
     /// The real path of the directory that the operator would copy.
     fn top(&self) -> PathBuf {
-        match self.description().filter(|found| found.path != found.store) {
-            Some(found) if found.data_dir.iter().all(|dir| dir.starts_with(&found.path)) => {
-                resolved(self.fs.as_ref(), &found.path)
-            }
-            _ => self.home.clone(),
+        if let Some(found) = self.description()
+            && found.path != found.store
+            && found.data_dir.iter().all(|dir| dir.starts_with(&found.path))
+        {
+            return self.resolved(&found.path);
         }
+        self.home.clone()
     }
 
     /// The real paths of those `paths` that lie outside the node, behind one of its links.
     pub(super) fn behind_links(&self, paths: &[impl AsRef<Path>]) -> Vec<String> {
-        let fs = self.fs.as_ref();
+        let fs = self.fs();
         let top = self.top();
         let mut outside = Vec::from_iter(paths.iter().map(|path| resolved(fs, path.as_ref())));
         outside.retain(|path| !path.starts_with(&top));
@@ -38,7 +40,7 @@ impl Node {
             let targets = Vec::from_iter(links.filter_map(|(link, _)| target_of(link)));
             outside.retain(|path| targets.iter().any(|target| path.starts_with(target)));
         }
-        outside.iter().map(|path| path.to_string_lossy().into_owned()).collect()
+        outside.iter().map(text).collect()
     }
 
     /// Fills in [`Changed::behind_links`].
@@ -54,7 +56,7 @@ impl Node {
         let paths = Node::paths_changed_by(change);
         let has_moved_in =
             change.journal.is_conversion() && paths.iter().any(|path| path.starts_with(&top));
-        // A link to a second disk is the usual layout of a server, so a warning must do there.
+        // A link to a second disk is the usual layout of a server, so a server gets only a warning.
         let is_application = self
             .description()
             .is_some_and(|found| may_be_application(found.format, found.server()));

@@ -1,22 +1,48 @@
-//! The executor: the only code that changes the files of a node. `docs/in-place.md` has its guarantees.
+//! The executor: the only code that changes the files of a node. `docs/in-place.md` describes its
+//! guarantees.
 //!
-//! [`Lease::take`] locks a [`Node`]. [`Lease::execute`] then expands a [`Change`] into single paths
-//! (`plan`), prepares their new contents beside them (`stage`), writes a journal, and renames the
-//! files (`switch`). The journal alone is enough to finish the renames or to take them back
-//! (`resume`).
+//! A [`Change`] is a list of actions (`crates/model/src/change.rs`) that take effect together or not
+//! at all. `installation` derives the actions from the result of a job, and `preview` shows their
+//! outcome to the gate. A change that has passed the gate is carried out as follows (`execute`):
 //!
-//! The actions of a change are defined in `crates/model/src/change.rs`, and `Installation` derives
-//! them from the result of a job. `stage` copies each new file to the file system of its
-//! destination, syncs it and reads it back.
+//! 1. The [`Node`] is locked against servers and other raftlog processes (`lease`).
+//! 2. The actions are expanded into the single paths that are replaced (`plan`).
+//! 3. The new files are written, compared and synced on the file system of their destination
+//!    (`stage`, `work_dirs`), with the owner and mode that the node's users need (`access`,
+//!    `recorded_modes`). So far, no file of the node has changed.
+//! 4. The journal is made durable. It lists every swap, and is enough to finish or to undo them.
+//! 5. The swaps are made (`switch`). If more than one path changes, barriers are put in place first
+//!    and removed last (`barrier`). If a swap fails, the earlier swaps are undone.
+//! 6. The journal is renamed to record that the change is applied.
+//!
+//! The old files are kept until the operator removes them (`discard`). An interrupted change can be
+//! finished, and a change can be reverted, only if that discards nothing that a server has written
+//! since (`resume`, `interrupted`), and only if its journal can be trusted (`trust`). After the
+//! server has run, a revert is a new change that installs copies of the old files (`reversal`).
+//!
+//! Terms:
+//!
+//! - The *home* of a node is the directory that contains its *folder of changes*, `.raftlog`.
+//! - A *part* is a path that holds Raft state, such as the log or the folder of snapshots.
+//! - The *watched* paths of a change are the parts and the paths that it changes. The journal has a
+//!   digest of their files before and after the change (`inventory`).
+//! - A *swap* moves the old (*outgoing*) file away from one path, and the new (*incoming*) file to it.
+//! - A *handover* changes the owner or the mode of an existing file.
+//! - A *barrier* is a file or directory that makes the server fail before it writes anything.
+//! - An *anchor* is a directory below which files can be renamed freely (`spot`). A change has one
+//!   *work directory* for the incoming and outgoing files of each anchor.
 
 mod access;
+mod barrier;
 mod discard;
 mod error;
 mod execute;
 mod files;
 mod imported;
 mod installation;
+mod interrupted;
 mod inventory;
+mod journal_paths;
 pub(crate) mod later_writes;
 mod lease;
 mod links;
@@ -28,9 +54,11 @@ mod recorded_modes;
 mod resume;
 mod reversal;
 mod rollback_place;
+mod spot;
 mod stage;
 mod switch;
 mod taken;
+mod trust;
 mod unfinished;
 mod work_dirs;
 
@@ -42,6 +70,8 @@ use serde::Serialize;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::{GroupEnd, Recorded, Status};
 use crate::store::redb::described::ConfirmedLayout;
+use files::text;
+use journal_paths::{changed_paths, kept_files};
 
 pub use access::Grant;
 pub(crate) use access::{ServerAccess, group_sharing};
@@ -49,16 +79,13 @@ pub use discard::{Discarded, Kept, kept_at, kept_bytes, may_be_needed};
 pub use error::Error;
 pub(crate) use files::{copy_unchecked, duplicate, update_duplicate};
 pub use imported::ImportedStore;
-pub(crate) use recorded_modes::RecordedAttributes;
-pub(crate) use recorded_modes::RecordedModes;
-pub(crate) use recorded_modes::{OriginalFiles, RestoredNode};
-
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};
 pub use later_writes::later_writes_script;
 pub use lease::Lease;
 pub(crate) use node::place_of_log;
 pub use node::{Log, Node};
 pub(crate) use preview::Preview;
+pub(crate) use recorded_modes::{OriginalFiles, RecordedAttributes, RecordedModes, RestoredNode};
 
 /// The command in the journal of a change that undoes an earlier one. Its request is the number of that
 /// change.
@@ -104,7 +131,7 @@ pub struct Change {
     pub(crate) later_files: Vec<PathBuf>,
     /// Set if raftlog reads no log in the new files. Any file of this directory may then be Raft state.
     pub(crate) unread_directory: Option<PathBuf>,
-    /// Whether that directory has files, which may be newer than the new ones.
+    /// Whether `unread_directory` has files, which may be newer than the files that replace them.
     pub(crate) replaces_unread_data: bool,
     /// The groups without entries whose marker the operator has given up. That consent covers no other group.
     pub(crate) groups_that_lose_position: Vec<crate::model::GroupId>,
@@ -114,7 +141,7 @@ pub struct Change {
     pub(crate) redb_layout: Option<ConfirmedLayout>,
     /// See [`Journal::fastlog_id`](crate::store::journal::Journal::fastlog_id).
     pub(crate) fastlog_id: Option<String>,
-    /// The one of the node's logs that it continues with. The job has compared the others with that log.
+    /// Which of its logs the node continues with. The job has compared the other logs with this log.
     pub(crate) current_log: Option<PathBuf>,
 }
 
@@ -226,7 +253,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// See the fields.
+    /// The origin of a change that `command` makes for `request`.
     pub fn new(command: &str, request: impl Into<String>) -> Origin {
         Origin { command: command.to_owned(), request: request.into() }
     }
@@ -297,7 +324,7 @@ impl Changed {
         Changed {
             effect: Effect::Planned,
             number: None,
-            paths: paths.map(|path| path.to_string_lossy().into_owned()).collect(),
+            paths: paths.map(text).collect(),
             behind_links: Vec::new(),
             kept: Vec::new(),
             loses: change.losses.names(),
@@ -326,31 +353,27 @@ impl Changed {
     #[doc(hidden)]
     pub fn recorded(change: &Recorded, effect: Effect) -> Changed {
         let journal = &change.journal;
-        let text = |path: &std::path::Path| path.to_string_lossy().into_owned();
-        let owned = journal.handovers.iter().map(|it| &*it.path);
-        let mut paths: Vec<String> =
-            switch::changed_paths(journal).chain(owned).map(text).collect();
+        let handed_over = journal.handovers.iter().map(|handover| &*handover.path);
+        let mut paths: Vec<String> = changed_paths(journal).chain(handed_over).map(text).collect();
         paths.sort();
         paths.dedup();
-        let is_applied = change.status == Status::Applied;
-        let old_dirs = journal
-            .work_dirs
-            .iter()
-            .map(|dir| dir.join(work_dirs::OLD))
-            .filter(|dir| switch::kept_files(journal).any(|kept| kept.starts_with(dir)));
-        let kept = old_dirs.map(|dir| text(&dir)).chain(change.kept_beside().map(text));
-        Changed {
+        let mut changed = Changed {
             effect,
             number: Some(change.number),
             paths,
-            behind_links: Vec::new(),
-            kept: kept.filter(|_| is_applied).collect(),
-            loses: Vec::new(),
             is_revert: change.status == Status::Reverted || journal.command == REVERT,
-            missing_grants: Vec::new(),
-            foreseen: Vec::new(),
-            is_only_plan: false,
-            conditions: if is_applied { journal.conditions.clone() } else { Vec::new() },
+            ..Changed::unneeded()
+        };
+        if change.status == Status::Applied {
+            for work_dir in &journal.work_dirs {
+                let old_dir = work_dir.join(work_dirs::OLD);
+                if kept_files(journal).any(|kept| kept.starts_with(&old_dir)) {
+                    changed.kept.push(text(old_dir));
+                }
+            }
+            changed.kept.extend(change.kept_beside().map(text));
+            changed.conditions = journal.conditions.clone();
         }
+        changed
     }
 }

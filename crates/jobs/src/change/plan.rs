@@ -1,17 +1,27 @@
-//! Expands the actions of a change into the paths that are replaced. Nothing is written here.
+//! Expands the actions of a change into *items*: the paths that are replaced, added or removed as a
+//! whole. Nothing is written here.
+//!
+//! 1. A single move that needs no copy is one rename.
+//! 2. Otherwise each action adds the items for its path. A directory is treated file by file if it is
+//!    replaced by another directory, or if it cannot be renamed because it contains a barrier or
+//!    something that must stay (`Plan::replace`).
+//! 3. No item may lie inside another item.
+//! 4. A change of several items needs barriers, and so does a change that keeps the old log on another
+//!    disk. Barriers affect rule 2, so the actions are then expanded a second time.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use crate::change::files::{children, exists, failed, kind_of, tree};
-use crate::change::node::Spot;
+use crate::change::barrier::{BarrierPlace, barrier_places};
+use crate::change::files::{children, exists, failed, is_dir, is_file, kind_of, tree};
+use crate::change::spot::Spot;
 use crate::change::{Change, Error, Lineage, Log, Node};
 use crate::model::change::Action;
 use crate::store::journal::{Access, Handover, JournalPath, resolved};
 use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
-use crate::store::{Barrier, Format, Recognised};
-use crate::vfs::{FileKind, Fs, parent_of};
+use crate::store::{Format, Recognised};
+use crate::vfs::{FileKind, parent_of};
 
 /// The new contents of a path.
 #[derive(Clone, Debug)]
@@ -39,15 +49,14 @@ pub(super) struct Item {
     pub spot: Spot,
     /// What is there now.
     pub old: Option<FileKind>,
+    /// `None` if the path is removed.
     pub new: Option<Content>,
 }
 
-/// A path that keeps the server from starting while the items are switched.
-#[derive(Clone, Debug)]
-pub(super) struct Gate {
-    pub spot: Spot,
-    /// Whether the path gets a directory rather than a marker.
-    pub is_dir: bool,
+impl Item {
+    fn is_within(&self, other: &Item) -> bool {
+        self.spot.real.starts_with(&other.spot.real)
+    }
 }
 
 /// All that a change does.
@@ -58,9 +67,9 @@ pub(super) struct Plan<'n> {
     /// The real paths that stay as they are when their directory is replaced.
     spared: BTreeSet<PathBuf>,
     pub items: Vec<Item>,
-    /// That of the new log comes first. Empty if one rename makes the whole change.
-    pub gates: Vec<Gate>,
-    /// The directories that are removed, but hold a gate until the end. Parents come last.
+    /// The barrier of the new log comes first. Empty if one swap makes the whole change.
+    pub barriers: Vec<BarrierPlace>,
+    /// The directories that are removed, but contain a barrier until the end. Parents come last.
     pub vanishing: Vec<PathBuf>,
     pub handovers: Vec<Handover>,
 }
@@ -84,95 +93,86 @@ impl<'n> Plan<'n> {
         if let [Action::Move { from, to }] = change.actions.as_slice()
             && let Some(item) = one_rename(node, from, to)?
         {
-            return Ok(Plan { items: vec![item], ..Plan::empty(node, Vec::new()) });
+            return Ok(Plan { items: vec![item], ..Plan::empty(node) });
         }
-        let plan = Plan::empty(node, Vec::new()).with(change)?;
+        let plan = Plan::empty(node).expand(change)?;
         if plan.items.len() <= 1 && change.keep_in.is_none() {
             return Ok(plan);
         }
-        let logs = change.new_log.iter().chain(&node.logs);
-        let mut gates: Vec<Gate> = Vec::new();
-        for gate in logs.flat_map(|log| gates_of(node, log)) {
-            // A file may become a directory, or the reverse. The gate at that path then does for both.
-            if !gates.iter().any(|other| gate.spot.real.starts_with(&other.spot.real)) {
-                gates.retain(|other| !other.spot.real.starts_with(&gate.spot.real));
-                gates.push(gate);
-            }
-        }
-        Plan::empty(node, gates).with(change)
+        Plan { barriers: barrier_places(node, change), ..Plan::empty(node) }.expand(change)
     }
 
-    fn empty(node: &'n Node, gates: Vec<Gate>) -> Plan<'n> {
+    fn empty(node: &'n Node) -> Plan<'n> {
         Plan {
             node,
             keeps_links: false,
             spared: BTreeSet::new(),
             items: Vec::new(),
-            gates,
+            barriers: Vec::new(),
             vanishing: Vec::new(),
             handovers: Vec::new(),
         }
     }
 
-    fn with(mut self, change: &Change) -> Result<Plan<'n>, Error> {
-        let fs = self.node.fs.as_ref();
+    /// Adds the items and handovers of `change` to an empty plan.
+    fn expand(mut self, change: &Change) -> Result<Plan<'n>, Error> {
         self.keeps_links = keeps_links(change);
         // A new log says nothing about the application's files, unlike a backup.
         if change.lineage == Lineage::Derived {
             self.spared = BTreeSet::from_iter(self.node.application_files());
         }
-        let source = |path: &Path| fs.canonicalize(path).map_err(failed("access", path));
         for action in &change.actions {
-            match action {
-                Action::Install { new, at } => self.replace(at, Some(self.copy_of(new)?))?,
-                Action::SetAside(path) => {
-                    self.replace(path, None)?;
-                    self.remove_link_to_old_log(path, change)?;
-                }
-                Action::Move { from, to } => {
-                    self.replace(to, Some(Content::Copy(source(from)?)))?;
-                    self.remove_source(from, to)?;
-                }
-                Action::Decompress { file, to } => {
-                    self.replace(to, Some(Content::Decompressed(source(file)?)))?;
-                    self.remove_source(file, to)?;
-                }
-                Action::Patch { file, offset, bytes } => {
-                    self.edit(file, Some((*offset, bytes.clone())), None)?
-                }
-                Action::Truncate { file, len } => self.edit(file, None, Some(*len))?,
-                Action::Write { file, bytes } => {
-                    self.replace(file, Some(Content::Bytes(bytes.clone())))?
-                }
-                Action::SetOwner { path, uid, gid } => self.hand_over(source(path)?, *uid, *gid)?,
-                _ => return Err(Error::Unfit(self.node.home.clone(), "the action is unknown")),
-            }
+            self.add_action(action, change)?;
         }
         for (dir, mode) in &change.recorded_modes.narrowed {
             self.narrow(dir, *mode)?;
         }
+        // In this order, the paths inside a directory directly follow that directory.
         self.items.sort_by(|one, other| one.spot.real.cmp(&other.spot.real));
         // Two remedies may set the same file aside, or a file and its directory.
-        self.items.dedup_by(|later, first| {
-            later.new.is_none() && later.spot.real.starts_with(&first.spot.real)
-        });
+        self.items.dedup_by(|later, first| later.new.is_none() && later.is_within(first));
         self.leave_placeholder(change);
-        match self
-            .items
-            .array_windows()
-            .find(|[first, later]| later.spot.real.starts_with(&first.spot.real))
-        {
-            Some([_, twice]) => Err(Error::Unfit(
-                twice.spot.real.clone(),
-                "the change would replace this path twice",
-            )),
-            None => Ok(self),
+        for [first, later] in self.items.array_windows() {
+            if later.is_within(first) {
+                let why = "the change would replace this path twice";
+                return Err(Error::Unfit(later.spot.real.clone(), why));
+            }
+        }
+        Ok(self)
+    }
+
+    fn add_action(&mut self, action: &Action, change: &Change) -> Result<(), Error> {
+        match action {
+            Action::Install { new, at } => self.replace(at, Some(self.copy_of(new)?)),
+            Action::SetAside(path) => {
+                self.replace(path, None)?;
+                self.remove_link_to_old_log(path, change)
+            }
+            Action::Move { from, to } => self.move_to(from, to, Content::Copy(self.real(from)?)),
+            Action::Decompress { file, to } => {
+                self.move_to(file, to, Content::Decompressed(self.real(file)?))
+            }
+            Action::Patch { file, offset, bytes } => {
+                self.edit(file, Some((*offset, bytes.clone())), None)
+            }
+            Action::Truncate { file, len } => self.edit(file, None, Some(*len)),
+            Action::Write { file, bytes } => {
+                self.replace(file, Some(Content::Bytes(bytes.clone())))
+            }
+            Action::SetOwner { path, uid, gid } => self.hand_over(self.real(path)?, *uid, *gid),
+            _ => Err(Error::Unfit(self.node.home.clone(), "the action is unknown")),
         }
     }
 
-    /// Keeps the name of BoltDB's file from becoming free while the node's log is in raft-wal.
+    /// The existing `path` with all links resolved.
+    fn real(&self, path: &Path) -> Result<PathBuf, Error> {
+        self.node.fs.canonicalize(path).map_err(failed("access", path))
+    }
+
+    /// Keeps the name of BoltDB's file from becoming free while the node's log is in raft-wal. An existing
+    /// placeholder stays. A file that is removed gets a placeholder, if the server accepts it.
     fn leave_placeholder(&mut self, change: &Change) {
-        let fs = self.node.fs.as_ref();
+        let fs = self.node.fs();
         let log = change.new_log.as_ref().filter(|log| log.format == Format::RaftWal);
         let Some(path) = log.and_then(|log| wal_placeholder::beside(&log.path)) else { return };
         let real = self.node.locate(&path, false).real;
@@ -189,7 +189,8 @@ impl<'n> Plan<'n> {
 
     /// If the log moves to another path, a link to its file would be left broken, so it goes too.
     fn remove_link_to_old_log(&mut self, path: &Path, change: &Change) -> Result<(), Error> {
-        let (fs, spot) = (self.node.fs.as_ref(), self.node.locate(path, false));
+        let fs = self.node.fs();
+        let spot = self.node.locate(path, false);
         let is_at_path = |log: &Log| self.node.locate(&log.path, false).real == spot.real;
         let has_moved = change.new_log.as_ref().is_some_and(|log| !is_at_path(log))
             && self.node.logs.iter().any(is_at_path);
@@ -200,18 +201,21 @@ impl<'n> Plan<'n> {
         Ok(())
     }
 
-    /// Removes `from`, unless replacing `to` has done that.
-    fn remove_source(&mut self, from: &Path, to: &Path) -> Result<(), Error> {
+    /// Gives `to` the `content` that comes from `from`, and removes `from`.
+    fn move_to(&mut self, from: &Path, to: &Path, content: Content) -> Result<(), Error> {
+        self.replace(to, Some(content))?;
+        // If `from` lies inside `to`, the replacement has already removed it.
         if from.starts_with(to) { Ok(()) } else { self.replace(from, None) }
     }
 
+    /// Adds a patch or a new length for `file`. All edits of one file are combined into one item.
     fn edit(
         &mut self,
         file: &Path,
         patch: Option<(u64, Vec<u8>)>,
         new_len: Option<u64>,
     ) -> Result<(), Error> {
-        let real = self.node.fs.canonicalize(file).map_err(failed("access", file))?;
+        let real = self.real(file)?;
         let earlier = self.items.iter_mut().find(|item| item.spot.real == real);
         if let Some(Item { new: Some(Content::Edited { patches, len }), .. }) = earlier {
             patches.extend(patch);
@@ -221,6 +225,7 @@ impl<'n> Plan<'n> {
         self.replace(file, Some(Content::Edited { patches: Vec::from_iter(patch), len: new_len }))
     }
 
+    /// Gives `path` to a new owner, who also gets the permissions to use it.
     fn hand_over(&mut self, path: PathBuf, uid: u32, gid: u32) -> Result<(), Error> {
         let found = self.node.fs.metadata(&path).map_err(failed("access", &path))?;
         let before = Access { uid: found.owner.uid, gid: found.owner.gid, mode: found.mode };
@@ -233,7 +238,7 @@ impl<'n> Plan<'n> {
         Ok(())
     }
 
-    /// Takes those permissions for `dir` from its group and from others that `mode` lacks.
+    /// Limits the permissions of the group and of others on `dir` to those in `mode`.
     fn narrow(&mut self, dir: &Path, mode: u32) -> Result<(), Error> {
         if self.handovers.iter().all(|handover| *handover.path != *dir) {
             let owner = self.node.fs.metadata(dir).map_err(failed("access", dir))?.owner;
@@ -248,10 +253,11 @@ impl<'n> Plan<'n> {
 
     /// Adds the items that give `path` the contents `new`, or remove it.
     fn replace(&mut self, path: &Path, new: Option<Content>) -> Result<(), Error> {
-        let fs = self.node.fs.as_ref();
-        // Any other link may lead to files that are not the node's, so only the link itself is removed.
-        let is_nodes = new.is_some() || self.node.leads_to_part(path);
-        let follows_link = is_nodes && !matches!(new, Some(Content::Link(_)));
+        let fs = self.node.fs();
+        // A link is followed if its target gets new contents, or leads to a part of the node. Any other
+        // link may lead to foreign files, so only the link itself is removed.
+        let belongs_to_node = new.is_some() || self.node.leads_to_part(path);
+        let follows_link = belongs_to_node && !matches!(new, Some(Content::Link(_)));
         let spot = self.node.locate(path, follows_link);
         let old = kind_of(fs, &spot.real)?;
         let new_dir = match &new {
@@ -260,31 +266,39 @@ impl<'n> Plan<'n> {
             }
             _ => None,
         };
-        let is_link = spot.real != self.node.locate(path, false).real;
+        let is_link_target = spot.real != self.node.locate(path, false).real;
         let is_mount_point = matches!(old, Some(FileKind::Dir | FileKind::File))
             && fs.is_mount_point(&spot.real).map_err(failed("access", path))?;
-        if is_mount_point && !is_nodes {
+        if is_mount_point && !belongs_to_node {
+            // A foreign volume is left alone.
             return Ok(());
         }
-        let must_stay = old == Some(FileKind::Dir)
-            && (is_link || is_mount_point || self.holds_what_must_stay(path, &spot.real)?);
-        let holds_gate =
-            self.gates.iter().any(|gate| parent_of(&gate.spot.real).starts_with(&spot.real));
-        if old == Some(FileKind::Link) && new_dir.is_some() && holds_gate {
+
+        let dir_must_stay = old == Some(FileKind::Dir)
+            && (is_link_target || is_mount_point || self.holds_what_must_stay(path, &spot.real)?);
+        let holds_barrier = self
+            .barriers
+            .iter()
+            .any(|barrier| parent_of(&barrier.spot.real).starts_with(&spot.real));
+        if old == Some(FileKind::Link) && new_dir.is_some() && holds_barrier {
             let why = "this symbolic link leads to a directory that does not exist. Mount its disk, \
                 create that directory, or remove the link";
             return Err(Error::Unfit(path.to_owned(), why));
         }
-        let is_entered = match (old, &new) {
-            (Some(FileKind::Dir), None) => must_stay || holds_gate,
+
+        // A directory is not swapped as a whole while it contains a barrier, or something that must stay.
+        let goes_file_by_file = match (old, &new) {
+            (Some(FileKind::Dir), None) => dir_must_stay || holds_barrier,
             (Some(FileKind::Dir), Some(_)) => new_dir.is_some(),
-            (None, Some(_)) => new_dir.is_some() && holds_gate,
+            (None, Some(_)) => new_dir.is_some() && holds_barrier,
             _ => false,
         };
-        if is_entered {
+        if goes_file_by_file {
             self.replace_children(path, old.map(|_| &*spot.real), new_dir.as_deref())?;
-            self.vanishing.extend((new.is_none() && !must_stay).then_some(spot.real));
-        } else if must_stay || is_mount_point {
+            if new.is_none() && !dir_must_stay {
+                self.vanishing.push(spot.real);
+            }
+        } else if dir_must_stay || is_mount_point {
             let why = "this path is or contains a mount point or a symbolic link, so raftlog can \
                 replace only the files inside it";
             return Err(Error::Unfit(path.to_owned(), why));
@@ -294,17 +308,21 @@ impl<'n> Plan<'n> {
         Ok(())
     }
 
+    /// Replaces each name in `dir`. `old` is the real path of `dir`, and `new` is the directory with its new
+    /// contents, as far as they exist.
     fn replace_children(
         &mut self,
         dir: &Path,
         old: Option<&Path>,
         new: Option<&Path>,
     ) -> Result<(), Error> {
-        let fs = self.node.fs.as_ref();
+        let fs = self.node.fs();
         let mut names: BTreeSet<OsString> = BTreeSet::new();
         for listed in old.into_iter().chain(new) {
             names.extend(
-                children(fs, listed)?.iter().filter_map(|it| Some(it.file_name()?.to_owned())),
+                children(fs, listed)?
+                    .iter()
+                    .filter_map(|child| Some(child.file_name()?.to_owned())),
             );
         }
         for name in names {
@@ -322,20 +340,20 @@ impl<'n> Plan<'n> {
 
     /// The contents that a path gets from the file or directory `source`.
     fn copy_of(&self, source: &Path) -> Result<Content, Error> {
-        let fs = self.node.fs.as_ref();
+        let fs = self.node.fs();
         if wal_placeholder::is_at(fs, source) {
             return Ok(Content::Placeholder);
         }
         if self.keeps_links && kind_of(fs, source)? == Some(FileKind::Link) {
             return Ok(Content::Link(fs.read_link(source).map_err(failed("read", source))?));
         }
-        Ok(Content::Copy(fs.canonicalize(source).map_err(failed("access", source))?))
+        Ok(Content::Copy(self.real(source)?))
     }
 
-    /// Whether a rename of the directory `path` would take a mount point, the link to a part of the node,
-    /// or the files of earlier changes along.
+    /// Whether the directory `path` is the home, or contains a mount point, the link to a part of the node,
+    /// or the files of earlier changes. A rename would take these along.
     fn holds_what_must_stay(&self, path: &Path, real: &Path) -> Result<bool, Error> {
-        let fs = self.node.fs.as_ref();
+        let fs = self.node.fs();
         if real == self.node.home {
             return Ok(true);
         }
@@ -357,12 +375,39 @@ impl<'n> Plan<'n> {
         Ok(false)
     }
 
-    /// The paths whose contents the change depends on.
+    /// Whether the change does nothing but give existing regular files new contents. Only then do equal
+    /// digests before and after show that it is not needed.
+    pub fn only_replaces_files(&self) -> bool {
+        let replaces_file = |item: &Item| {
+            item.old == Some(FileKind::File)
+                && match &item.new {
+                    Some(Content::Copy(source)) => is_file(self.node.fs(), source),
+                    Some(Content::Edited { .. } | Content::Bytes(_) | Content::Decompressed(_)) => {
+                        true
+                    }
+                    _ => false,
+                }
+        };
+        self.items.iter().all(replaces_file) && self.handovers.is_empty()
+    }
+
+    /// The files and directories that are copied into the node.
+    pub fn copied_sources(&self) -> Vec<PathBuf> {
+        let mut sources = Vec::new();
+        for item in &self.items {
+            if let Some(Content::Copy(source)) = &item.new {
+                sources.push(source.clone());
+            }
+        }
+        sources
+    }
+
+    /// The paths whose contents the change depends on. None of them lies inside another.
     pub fn watched(&self, change: &Change) -> Vec<PathBuf> {
         let mut paths = self.node.watched();
-        paths.extend(change.new_log.iter().map(|log| resolved(self.node.fs.as_ref(), &log.path)));
-        paths
-            .extend(change.unread_directory.iter().map(|dir| resolved(self.node.fs.as_ref(), dir)));
+        for path in change.new_log_path().into_iter().chain(change.unread_directory.as_deref()) {
+            paths.push(resolved(self.node.fs(), path));
+        }
         for item in &self.items {
             paths.push(item.spot.real.clone());
             if let Some(Content::Renamed(from)) = &item.new {
@@ -381,10 +426,11 @@ pub(super) fn keeps_links(change: &Change) -> bool {
     matches!(change.lineage, Lineage::Backup { .. } | Lineage::Earlier)
 }
 
-/// The item for a move that needs no copy.
+/// The item for a move that needs no copy: to a free name in an existing directory of the same anchor.
 fn one_rename(node: &Node, from: &Path, to: &Path) -> Result<Option<Item>, Error> {
-    let fs = node.fs.as_ref();
-    let (from, to) = (node.locate(from, false), node.locate(to, true));
+    let fs = node.fs();
+    let from = node.locate(from, false);
+    let to = node.locate(to, true);
     let is_link = kind_of(fs, &from.real)? == Some(FileKind::Link);
     let is_possible = from.anchor == to.anchor
         // A relative link means something else in another directory.
@@ -393,25 +439,4 @@ fn one_rename(node: &Node, from: &Path, to: &Path) -> Result<Option<Item>, Error
         && exists(fs, parent_of(&to.real))?
         && !exists(fs, &to.real)?;
     Ok(is_possible.then_some(Item { spot: to, old: None, new: Some(Content::Renamed(from.real)) }))
-}
-
-/// The gates that keep a program from opening `log`.
-fn gates_of(node: &Node, log: &Log) -> Vec<Gate> {
-    let gate = |path: &Path, is_dir| Gate { spot: node.locate(path, true), is_dir };
-    match log.format.barrier() {
-        Some(Barrier::Marker(name)) => vec![gate(&log.path.join(name), false)],
-        Some(Barrier::Directory(name)) => vec![gate(&log.path.join(name), true)],
-        // A program may keep each group in a file of its own.
-        _ if let Some(found) =
-            node.description().filter(|it| it.store == log.path && it.format == log.format)
-            && is_dir(node.fs.as_ref(), &log.path) =>
-        {
-            found.files.iter().map(|file| gate(&file.path, false)).collect()
-        }
-        _ => vec![gate(&log.path, false)],
-    }
-}
-
-fn is_dir(fs: &dyn Fs, path: &Path) -> bool {
-    fs.metadata(path).is_ok_and(|found| found.kind == FileKind::Dir)
 }

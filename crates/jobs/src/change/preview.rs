@@ -32,7 +32,8 @@ impl Preview {
         if dry_run && change.actions.iter().any(|action| Preview::lacks_new_file(node, action)) {
             return Ok(None);
         }
-        let (plan, overlay) = (Plan::of(node, change)?, Overlay::new(Arc::clone(&node.fs)));
+        let plan = Plan::of(node, change)?;
+        let overlay = Overlay::new(Arc::clone(&node.fs));
         for item in &plan.items {
             let path = &item.spot.real;
             Unsynced::default().create_dirs(&overlay, parent_of(path))?;
@@ -41,7 +42,7 @@ impl Preview {
                     let file = node.fs.scratch_file(&item.spot.anchor);
                     let file = file.map_err(failed("create", path))?;
                     let mut progress = Progress::copying(0, observer)?;
-                    decompress(node.fs.as_ref(), source, file.as_ref(), path, &mut progress)?;
+                    decompress(node.fs(), source, file.as_ref(), path, &mut progress)?;
                     progress.finish()?;
                     overlay.hide(path).and_then(|()| overlay.attach(path, file, source))
                 }
@@ -67,10 +68,13 @@ impl Preview {
 
     /// Whether anything at or below the resolved `path` is replaced or removed.
     pub fn touches(&self, path: &Path) -> bool {
-        self.replaced.iter().any(|it| it.starts_with(path) || path.starts_with(it))
+        self.replaced
+            .iter()
+            .any(|replaced| replaced.starts_with(path) || path.starts_with(replaced))
     }
 }
 
+/// Makes `overlay` show `content` at `path`. Links and placeholders are not shown.
 fn show(overlay: &Overlay, path: &Path, content: Option<&Content>) -> io::Result<()> {
     match content {
         Some(Content::Copy(source)) => overlay.substitute(path, source),
@@ -79,9 +83,7 @@ fn show(overlay: &Overlay, path: &Path, content: Option<&Content>) -> io::Result
             overlay.hide(from)
         }
         Some(Content::Edited { patches, len }) => {
-            let file = overlay.open(path, OpenMode::ReadWrite)?;
-            patches.iter().try_for_each(|(offset, bytes)| file.write_at(*offset, bytes))?;
-            len.map_or(Ok(()), |len| file.set_size(len))
+            apply_edits(overlay.open(path, OpenMode::ReadWrite)?.as_ref(), patches, *len)
         }
         Some(Content::Bytes(bytes)) => {
             overlay.hide(path)?;
@@ -89,6 +91,18 @@ fn show(overlay: &Overlay, path: &Path, content: Option<&Content>) -> io::Result
         }
         _ => overlay.hide(path),
     }
+}
+
+/// Writes the `patches` into `file`, and then sets its size to `len`.
+pub(super) fn apply_edits(
+    file: &dyn VfsFile,
+    patches: &[(u64, Vec<u8>)],
+    len: Option<u64>,
+) -> io::Result<()> {
+    for (offset, bytes) in patches {
+        file.write_at(*offset, bytes)?;
+    }
+    len.map_or(Ok(()), |len| file.set_size(len))
 }
 
 /// Writes the contents of the compressed `source` into `file`, which errors call `name`.
@@ -102,7 +116,8 @@ pub(super) fn decompress(
     let packed = fs.open(source, OpenMode::Read).map_err(failed("open", source))?;
     let unreadable = failed("decompress", source);
     let mut reader = decompressing(FileReader::new(packed), source).map_err(&unreadable)?;
-    let (mut offset, mut block) = (0, vec![0; BLOCK_BYTES]);
+    let mut offset = 0;
+    let mut block = vec![0; BLOCK_BYTES];
     while let len @ 1.. = reader.read(&mut block).map_err(&unreadable)? {
         file.write_at(offset, &block[..len]).map_err(failed("write", name))?;
         offset += len as u64;

@@ -1,4 +1,9 @@
 //! The modes of the files and directories that a restore puts into a node.
+//!
+//! 1. A file that replaces another file gets the mode of that file. Any other file gets its recorded mode.
+//! 2. A *guard* is a file or directory that not everybody can enter or read. If the backup had a guard that
+//!    the node will lack, the mode is narrowed so that no further user can read the file.
+//! 3. The group with which the node is shared keeps its access.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -80,8 +85,7 @@ impl OriginalFiles<'_> {
 impl Node {
     /// The log whose owner and mode show who uses the node. `None` if the node has lost its log.
     pub(crate) fn present_log(&self) -> Option<&Path> {
-        let mut paths = self.logs.iter().map(|log| log.path.as_path());
-        paths.find(|path| self.fs.metadata(path).is_ok())
+        self.log_paths().find(|path| self.fs.metadata(path).is_ok())
     }
 }
 
@@ -105,7 +109,7 @@ impl RestoredNode<'_> {
     }
 }
 
-/// By their real paths in the node.
+/// What decides the modes of the restored files, by their real paths in the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordedModes {
     new_paths: BTreeMap<PathBuf, Recorded>,
@@ -123,8 +127,9 @@ struct Recorded {
     is_replacement: bool,
     /// Whether it is Raft state of a node that was shared with its group only after the backup.
     is_shared_since: bool,
-    /// What guards it in the backup and will not be restored, and what guards its place in the node.
+    /// The guards that protect it in the backup, and will not be restored.
     lost_guards: Vec<Guard>,
+    /// The guards that protect its place in the node.
     kept_guards: Vec<Guard>,
 }
 
@@ -151,12 +156,15 @@ impl RecordedModes {
             let at = resolved(fs, at);
             let kept_guards = guards_above(fs, &at);
             let mut lost_guards = backup.attributes.guards.clone();
+            // Each pair has a path in the node, and the path in the backup whose mode it gets.
             let mut pairs = vec![(at.clone(), new.clone())];
             if backup.metadata(new)?.kind == FileKind::Dir {
                 let below = backup.fs.walk(new, usize::MAX);
                 let below = below.map_err(|error| IoError::new("list", new, error))?;
                 pairs.extend(below.into_iter().map(|(path, _)| (moved(&path, new, &at), path)));
             }
+            // A directory above the file in the backup is recreated if the node lacks it. Otherwise the
+            // node's directory is narrowed if that is possible, or else the guard is lost.
             let mut places = at.ancestors().skip(1);
             for dir in backup.directories_above(new) {
                 let recorded = backup.metadata(dir)?;

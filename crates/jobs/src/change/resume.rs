@@ -1,12 +1,22 @@
-//! Continues from a journal: finishes its change or takes it back, unless a server has written since.
+//! Continues from a journal: finishes its change, or undoes it. These conditions are checked in order:
+//!
+//! 1. The journal can be trusted (`trust`), and the files that it needs exist.
+//! 2. An old log that is kept on another disk fits on the node's disk.
+//! 3. The swaps discard nothing that a server has written since.
+//! 4. The old files of an applied change are still what the node had.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::change::files::{exists, failed};
+use crate::change::files::{exists, failed, is_within, total_bytes};
+use crate::change::interrupted::{
+    displaced_by_barriers, is_between_renames, is_blocked, only_barriers_remain, settle,
+};
+use crate::change::inventory::Inventory;
+use crate::change::journal_paths::{changed_paths, kept_files, returning_files};
 use crate::change::switch::{self, Direction};
-use crate::change::work_dirs::suffix_of;
-use crate::change::{Changed, Effect, Error, Lease, Node, Origin};
+use crate::change::trust::check_trust;
+use crate::change::{Changed, Effect, Error, Lease, Origin};
 use crate::event::Observer;
 use crate::store::journal::{Journal, Recorded, Status};
 use crate::vfs::{Fs, parent_of};
@@ -21,11 +31,7 @@ impl Lease<'_> {
         origin: &Origin,
         observer: &mut dyn Observer,
     ) -> Result<Option<Changed>, Error> {
-        let last = self
-            .node
-            .changes
-            .last()
-            .filter(|it| it.status == Status::Applied && origin.has_made(it));
+        let last = self.node.last_change().filter(|change| origin.has_made(change));
         let Some(last) = last.cloned() else { return Ok(None) };
         let is_same = self.digest_for(&last.journal, &[], observer)? == last.journal.after;
         Ok(is_same.then(|| Changed::recorded(&last, Effect::AlreadyDone)))
@@ -53,21 +59,23 @@ impl Lease<'_> {
         dry_run: bool,
         observer: &mut dyn Observer,
     ) -> Result<Changed, Error> {
-        let (changes, unfinished) = (&self.node.changes, self.node.unfinished());
+        let changes = &self.node.changes;
+        let unfinished = self.node.unfinished();
         let change = match number {
             Some(number) => changes.iter().find(|change| change.number == number),
             None => unfinished.or(changes.last()),
         };
         let change = change.ok_or(Error::NoChange)?.clone();
-        match unfinished {
-            Some(other) if other.number != change.number => Err(other_unfinished(other)),
-            _ if change.status == Status::Reverted => {
-                Ok(Changed::recorded(&change, Effect::AlreadyDone))
-            }
-            _ => self.resume(change, Direction::Old, dry_run, observer),
+        if unfinished.is_some_and(|unfinished| unfinished.number != change.number) {
+            self.refuse_unfinished()?;
         }
+        if change.status == Status::Reverted {
+            return Ok(Changed::recorded(&change, Effect::AlreadyDone));
+        }
+        self.resume(change, Direction::Old, dry_run, observer)
     }
 
+    /// Gives the node the files of `direction`, if the conditions at the top of this module hold.
     fn resume(
         &mut self,
         mut change: Recorded,
@@ -75,61 +83,66 @@ impl Lease<'_> {
         dry_run: bool,
         observer: &mut dyn Observer,
     ) -> Result<Changed, Error> {
-        let fs = std::sync::Arc::clone(&self.node.fs);
-        let (fs, journal) = (fs.as_ref(), change.journal.clone());
-        check_trust(fs, &change)?;
-        check_kept(fs, &change)?;
+        let journal = &change.journal;
+        check_trust(self.node.fs(), &change)?;
+        check_kept(self.node.fs(), &change)?;
         if journal.keeps_elsewhere && change.status == Status::Applied {
-            check_room(fs, &journal)?;
+            check_room(self.node.fs(), journal)?;
         }
-        self.lock(journal.watched.iter().map(|path| &**path))?;
+        self.lock(&journal.watched)?;
         if !change.status.is_finished() && !dry_run {
-            switch::settle(fs, &journal)?;
+            settle(self.node.fs(), journal)?;
         }
-        let unfinished = |error| Error::Unfinished(Box::new(error));
         if !self.is_harmless(&change, direction, observer)? {
-            // No other command removes the barriers of a `revert` that has only begun.
+            // No other command would remove the barriers of a `revert` that has only begun.
             if change.status == Status::Reverting
                 && !dry_run
-                && switch::only_barriers_remain(fs, &journal, Direction::New)?
+                && only_barriers_remain(self.node.fs(), journal, Direction::New)?
             {
-                switch::run(fs, &journal, Direction::New, observer).map_err(unfinished)?;
-                self.conclude(&mut change, Status::Applied)?;
+                self.turn_back(&mut change, Direction::New, observer)?;
             }
-            return Err(Error::HasRun { command: journal.command });
+            return Err(Error::HasRun { command: change.journal.command });
         }
-        // Taking the renames back deletes the new files, which may now be the only intact ones.
-        if change.status == Status::Applied && !self.has_old_files(&journal, observer)? {
-            return Err(Error::KeptChanged { command: journal.command });
+        // Undoing the swaps deletes the new files, which may now be the only intact files.
+        if change.status == Status::Applied && !self.has_old_files(journal, observer)? {
+            return Err(Error::KeptChanged { command: change.journal.command });
         }
         if dry_run {
             let mut planned = Changed::recorded(&change, Effect::Planned);
-            // The recorded conditions are those for the new files.
-            if matches!(direction, Direction::Old) {
+            // The recorded conditions apply only to the new files.
+            if direction == Direction::Old {
                 planned.conditions.clear();
             }
             return Ok(planned);
         }
-        let (running, done, effect) = match direction {
-            Direction::New => (Status::Applying, Status::Applied, Effect::Applied),
-            Direction::Old => (Status::Reverting, Status::Reverted, Effect::Reverted),
+
+        let (running, effect, opposite) = match direction {
+            Direction::New => (Status::Applying, Effect::Applied, Direction::Old),
+            Direction::Old => (Status::Reverting, Effect::Reverted, Direction::New),
         };
-        self.set_status(&mut change, running).map_err(unfinished)?;
+        self.set_status(&mut change, running).map_err(Error::into_unfinished)?;
         match self.switch(&change, direction, observer) {
-            // The waiting server gets the files that it has opened.
+            // A server waits for the lock, and must get back the files that it has opened.
             Err(error @ Error::Opened(..)) => {
-                let (back, status) = match direction {
-                    Direction::New => (Direction::Old, Status::Reverted),
-                    Direction::Old => (Direction::New, Status::Applied),
-                };
-                switch::run(fs, &journal, back, observer).map_err(unfinished)?;
-                self.conclude(&mut change, status)?;
+                self.turn_back(&mut change, opposite, observer)?;
                 return Err(error);
             }
-            switched => switched.map_err(unfinished)?,
+            switched => switched.map_err(Error::into_unfinished)?,
         }
-        self.conclude(&mut change, done)?;
+        self.conclude(&mut change, direction)?;
         Ok(Changed::recorded(&change, effect))
+    }
+
+    /// Gives up a run that cannot be completed, and returns the node to the files of `direction`.
+    fn turn_back(
+        &mut self,
+        change: &mut Recorded,
+        direction: Direction,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        switch::run(self.node.fs(), &change.journal, direction, observer)
+            .map_err(Error::into_unfinished)?;
+        self.conclude(change, direction)
     }
 
     /// Whether giving the node the files of `direction` discards nothing that a server has written.
@@ -142,17 +155,18 @@ impl Lease<'_> {
         if status.is_finished() {
             return Ok(self.digest_for(journal, &[], observer)? == journal.after);
         }
-        let fs = std::sync::Arc::clone(&self.node.fs);
-        let fs = fs.as_ref();
-        if switch::is_blocked(fs, journal)?
-            || switch::is_between_renames(fs, journal)?
-            || switch::only_barriers_remain(fs, journal, direction)?
+        // No server can have written, or the remaining swaps would not touch what it wrote.
+        let fs = self.node.fs();
+        if is_blocked(fs, journal)?
+            || is_between_renames(fs, journal)?
+            || only_barriers_remain(fs, journal, direction)?
         {
             return Ok(true);
         }
+        // Otherwise the node must have exactly its old or its new files, apart from the barriers.
         for (side, digest) in [(Direction::Old, &journal.before), (Direction::New, &journal.after)]
         {
-            let displaced = switch::displaced_by_barriers(fs, journal, side)?;
+            let displaced = displaced_by_barriers(self.node.fs(), journal, side)?;
             if self.digest_for(journal, &displaced, observer)? == *digest {
                 return Ok(true);
             }
@@ -160,20 +174,20 @@ impl Lease<'_> {
         Ok(false)
     }
 
-    /// Whether taking an applied change back gives the node exactly what it had before.
+    /// Whether undoing an applied change gives the node exactly what it had before.
     fn has_old_files(
         &mut self,
         journal: &Journal,
         observer: &mut dyn Observer,
     ) -> Result<bool, Error> {
-        let watched = || journal.watched.iter().map(|path| &**path);
-        let returning = switch::returning_files(journal);
-        let sources = returning.iter().map(|old| old.now);
-        self.known.read(self.node.fs.as_ref(), watched().chain(sources), observer)?;
-        let changed: BTreeSet<&Path> = switch::changed_paths(journal).collect();
-        let mut files = self.known.part(watched());
-        files.0.retain(|file, _| !file.ancestors().any(|path| changed.contains(path)));
-        returning.iter().for_each(|old| files.add_moved(&self.known, old.now, old.before));
+        let returning = returning_files(journal);
+        let mut files =
+            self.read_watched(journal, returning.iter().map(|old| old.now), observer)?;
+        let changed = BTreeSet::from_iter(changed_paths(journal));
+        files.0.retain(|file, _| !is_within(file, &changed));
+        for old in returning {
+            files.add_moved(&self.known, old.now, old.before);
+        }
         Ok(files.text(&self.node.home) == journal.before)
     }
 
@@ -184,24 +198,43 @@ impl Lease<'_> {
         displaced: &[(PathBuf, PathBuf)],
         observer: &mut dyn Observer,
     ) -> Result<String, Error> {
-        let watched = || journal.watched.iter().map(|path| &**path);
         let waiting = displaced.iter().map(|(from, _)| from.as_path());
-        self.known.read(self.node.fs.as_ref(), watched().chain(waiting), observer)?;
-        let mut files = self.known.part(watched());
-        displaced.iter().for_each(|(from, to)| files.add_moved(&self.known, from, to));
+        let mut files = self.read_watched(journal, waiting, observer)?;
+        for (from, to) in displaced {
+            files.add_moved(&self.known, from, to);
+        }
         Ok(files.text(&self.node.home))
+    }
+
+    /// Returns the digests of the watched files. Those of the `further` paths are added to `self.known`
+    /// in the same pass.
+    fn read_watched<'j>(
+        &mut self,
+        journal: &'j Journal,
+        further: impl Iterator<Item = &'j Path>,
+        observer: &mut dyn Observer,
+    ) -> Result<Inventory, Error> {
+        let tops = Vec::from_iter(journal.watched.iter().map(|path| &**path).chain(further));
+        self.known.read(self.node.fs(), &tops, observer)?;
+        Ok(self.known.part(&journal.watched))
     }
 }
 
-/// A missing file would count as already renamed. It may be on a disk that is not mounted, or an
-/// interrupted `discard` may have removed it.
+/// Checks that the work directories, their folders and the kept files exist, because a missing file would
+/// count as already renamed. It may be on a disk that is not mounted, or an interrupted `discard` may have
+/// removed it.
 fn check_kept(fs: &dyn Fs, Recorded { journal, status, .. }: &Recorded) -> Result<(), Error> {
-    let work_dirs = || journal.work_dirs.iter().map(|dir| &**dir);
-    let places = journal.swaps().flat_map(|swap| swap.incoming.iter().chain(&swap.outgoing));
-    let folders = places.map(|place| parent_of(place));
-    let folders = folders.filter(|folder| work_dirs().any(|dir| folder.starts_with(dir)));
-    let kept = switch::kept_files(journal).filter(|_| *status == Status::Applied);
-    for needed in work_dirs().chain(kept).chain(folders) {
+    let mut paths = Vec::from_iter(journal.work_dirs.iter().map(|dir| &**dir));
+    if *status == Status::Applied {
+        paths.extend(kept_files(journal));
+    }
+    for place in journal.swaps().flat_map(|swap| swap.incoming.iter().chain(&swap.outgoing)) {
+        let folder = parent_of(place);
+        if journal.work_dirs.iter().any(|dir| folder.starts_with(&**dir)) {
+            paths.push(folder);
+        }
+    }
+    for needed in paths {
         if !exists(fs, needed)? {
             return Err(Error::KeptMissing(needed.to_owned()));
         }
@@ -209,73 +242,15 @@ fn check_kept(fs: &dyn Fs, Recorded { journal, status, .. }: &Recorded) -> Resul
     Ok(())
 }
 
-/// The old log on another disk replaces the new one only after that has gone, so it must be known to fit.
+/// Checks that the old log fits on the node's disk. It is copied back from the other disk only after the
+/// new log has gone.
 fn check_room(fs: &dyn Fs, journal: &Journal) -> Result<(), Error> {
-    let size = |path: &Path| fs.metadata(path).map_or(0, |found| found.size_bytes);
-    let needed = switch::kept_files(journal).map(size).fold(0, u64::saturating_add);
-    for log in switch::changed_paths(journal) {
+    let needed = total_bytes(fs, &Vec::from_iter(kept_files(journal)));
+    for log in changed_paths(journal) {
         let free = fs.free_bytes(parent_of(log)).map_err(failed("access", log))?;
-        if free.is_some_and(|free| free.saturating_add(size(log)) < needed) {
+        if free.is_some_and(|free| free.saturating_add(total_bytes(fs, &[log])) < needed) {
             return Err(failed("restore", log)(std::io::ErrorKind::StorageFull.into()));
         }
     }
     Ok(())
-}
-
-pub(super) fn other_unfinished(change: &Recorded) -> Error {
-    let command =
-        if change.status == Status::Reverting { "revert" } else { &change.journal.command };
-    Error::OtherUnfinished { command: command.to_owned() }
-}
-
-/// A directory of `change` that shows that the node had another path then. The copy of a node has its
-/// journal too, and the paths outside it are those of the original.
-fn work_dir_of_original(change: &Recorded) -> Option<&Path> {
-    let suffix = suffix_of(&change.home);
-    let is_own = |dir: &Path| {
-        dir.starts_with(&change.home)
-            || dir.file_name().is_some_and(|name| name.to_string_lossy().contains(&suffix))
-    };
-    change.journal.work_dirs.iter().map(|dir| dir.0.as_path()).find(|dir| !is_own(dir))
-}
-
-/// The paths that the applied `changes` have changed, newest first, unless they may be another node's.
-pub(crate) fn own_changed_paths(changes: &[Recorded]) -> Vec<PathBuf> {
-    let is_own = |change: &&Recorded| {
-        change.status == Status::Applied && work_dir_of_original(change).is_none()
-    };
-    changes.iter().rev().filter(is_own).flat_map(Node::paths_changed_by).collect()
-}
-
-/// The server's user can write a journal, and root carries it out. So the journal of a user may name only
-/// that user's files and directories.
-pub(super) fn check_trust(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
-    let file = change.file();
-    if let Some(dir) = work_dir_of_original(change) {
-        let why = "these files belong to a change that was made when the node had a different \
-            path, and can be used only with the node at that path";
-        return Err(Error::Unfit(dir.to_owned(), why));
-    }
-    let uid = fs.symlink_metadata(&file).map_err(failed("access", &file))?.owner.uid;
-    match foreign_path(fs, change, uid) {
-        Some(path) => Err(Error::Untrusted { journal: file, uid, path: path.to_owned() }),
-        None => Ok(()),
-    }
-}
-
-/// A path in the journal that the user `uid` could not change without root.
-pub(super) fn foreign_path<'c>(fs: &dyn Fs, change: &'c Recorded, uid: u32) -> Option<&'c Path> {
-    let journal = &change.journal;
-    let swapped = journal
-        .swaps()
-        .flat_map(|it| [&it.path].into_iter().chain(&it.incoming).chain(&it.outgoing));
-    let handed_over = journal.handovers.iter().map(|it| &it.path);
-    let is_users = |path: &Path| {
-        // A volume may belong to root, and be writable for the user's group or for everybody.
-        let dir = path.ancestors().skip(1).find_map(|dir| fs.metadata(dir).ok());
-        dir.is_some_and(|dir| dir.owner.uid == uid || dir.mode & 0o022 != 0)
-            || crate::store::journal::resolved(fs, parent_of(path)).starts_with(&change.home)
-    };
-    let mut paths = swapped.chain(handed_over).chain(&journal.work_dirs).map(|path| &**path);
-    paths.find(|path| uid != 0 && !is_users(path))
 }

@@ -1,4 +1,13 @@
-//! Finds the path at which the old application looks for its redb log.
+//! Finds the path at which the old application looks for its redb log. The first of these decides:
+//!
+//! 1. A placeholder near the FastLog shows the path.
+//! 2. The FastLog records the path from which it was converted, and that path is in the node. Unless a
+//!    placeholder confirms it, it must agree with the name of the FastLog.
+//! 3. The name of the FastLog is derived from that of a redb log.
+//! 4. The FastLog itself is at that path, if no application has opened it, or it is named as a database.
+//!
+//! A FastLog without files of an application, or a recorded copy beside its original, is replaced at its own
+//! path before rules 2 to 4 are tried.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,23 +1,28 @@
-//! Carries out the renames of a journal, forwards or backwards, from wherever an earlier run stopped.
+//! Makes the swaps of a journal, forwards or backwards, from wherever an earlier run stopped.
 //!
-//! A swap is done when its incoming file is gone and its outgoing file is there. So each function here
-//! first looks at what exists, and can be repeated after a crash at any point.
+//! 1. Going forwards, the handovers come first. Going backwards, they come last.
+//! 2. The barriers are put in place one by one, then all other paths are swapped in one batch, and then
+//!    the barriers are removed one by one. Each batch is durable before the next begins.
+//! 3. Within a batch, all old files are moved out before any new file is moved in.
+//! 4. The name of a regular file that another file replaces is never free, because a server would then
+//!    start empty. A file and a directory are exchanged in one step, if the file system can do that.
+//!
+//! Nothing records how far a run has got. Each function first looks at which files exist, and so can be
+//! repeated after a crash at any point.
 
-use std::collections::BTreeSet;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::change::Error;
-use crate::change::files::{Unsynced, duplicate, exists, failed, files_below, kind_of};
-use crate::change::inventory::{FileDigest, Progress, digest_of_file};
-use crate::event::{Observer, Unobserved};
-use crate::store::journal::{Handover, Journal, Swap};
-use crate::store::target::{placeholder, remove_tree, sync_attributes};
+use crate::change::files::{Unsynced, duplicate, exists, failed, kind_of};
+use crate::event::Observer;
+use crate::store::journal::{Access, Journal, Swap};
+use crate::store::target::{remove_tree, sync_attributes};
 use crate::store::{unused_name, with_suffix};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, have_same_bytes, parent_of};
 
 /// Ends the name of a copy until it is complete.
-const PARTIAL_SUFFIX: &str = ".raftlog.partial";
+pub(super) const PARTIAL_SUFFIX: &str = ".raftlog.partial";
 
 /// Which files the node is to have in the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,160 +31,18 @@ pub(super) enum Direction {
     Old,
 }
 
-/// The contents of a file that no program takes for a log. redb would overwrite a file that lacks its
-/// magic number, so this begins as the placeholder of a redb log does.
-pub(super) fn marker() -> Vec<u8> {
-    // FastLog would take an anchor without a second page for a log whose creation was interrupted.
-    const MARKER_BYTES: usize = 8192;
-    let mut bytes = placeholder::refused_file(super::procedures::TEXT_OF_BARRIER);
-    bytes.resize(MARKER_BYTES, b'\n');
-    bytes
-}
-
-/// The swaps in the order of `direction`. Those of one batch do not depend on each other.
-fn batches(journal: &Journal, direction: Direction) -> Vec<Vec<Swap>> {
-    let one_by_one =
-        |swaps: &[Swap]| swaps.iter().map(|swap| vec![swap.clone()]).collect::<Vec<_>>();
-    let batches =
-        [one_by_one(&journal.close), vec![journal.switch.clone()], one_by_one(&journal.open)]
-            .concat();
+/// The swaps in the order of `direction`. The swaps of one batch do not depend on each other.
+pub(super) fn batches(journal: &Journal, direction: Direction) -> Vec<Vec<Swap>> {
+    let mut batches = Vec::new();
+    batches.extend(journal.close.chunks(1).map(<[Swap]>::to_vec));
+    batches.push(journal.switch.clone());
+    batches.extend(journal.open.chunks(1).map(<[Swap]>::to_vec));
     match direction {
         Direction::New => batches,
         Direction::Old => {
             batches.iter().rev().map(|batch| batch.iter().map(Swap::reversed).collect()).collect()
         }
     }
-}
-
-/// The files that the node no longer has after the change.
-pub(super) fn kept_files(journal: &Journal) -> impl Iterator<Item = &Path> {
-    let comes_back =
-        |kept: &&Path| journal.open.iter().any(|swap| swap.incoming.as_deref() == Some(kept));
-    let leaving =
-        journal.close.iter().chain(&journal.switch).filter_map(|swap| swap.outgoing.as_deref());
-    leaving.filter(move |kept| !comes_back(kept))
-}
-
-/// A file or directory that an applied change has moved.
-pub(super) struct OldFile<'j> {
-    pub now: &'j Path,
-    /// Its path in the node before the change.
-    pub before: &'j Path,
-    /// Whether it has left the node. Otherwise the change has only renamed it.
-    pub is_kept: bool,
-}
-
-/// What must move to undo an applied change.
-pub(super) fn returning_files(journal: &Journal) -> Vec<OldFile<'_>> {
-    let kept: BTreeSet<&Path> = kept_files(journal).collect();
-    let is_staged = |path: &Path| journal.work_dirs.iter().any(|dir| path.starts_with(&**dir));
-    let mut files = Vec::new();
-    for Swap { path, incoming, outgoing, .. } in journal.close.iter().chain(&journal.switch) {
-        if let Some(now) = outgoing.as_deref().filter(|old| kept.contains(old)) {
-            files.push(OldFile { now, before: path, is_kept: true });
-        } else if let Some(before) = incoming.as_deref().filter(|it| !is_staged(it)) {
-            files.push(OldFile { now: path, before, is_kept: false });
-        }
-    }
-    files
-}
-
-/// The paths whose contents differ after the change. Other paths only hold a barrier for a while.
-pub(super) fn changed_paths(journal: &Journal) -> impl Iterator<Item = &Path> {
-    let gates = journal
-        .close
-        .iter()
-        .zip(&journal.open)
-        .filter(|(close, open)| close.outgoing != open.incoming);
-    journal.switch.iter().chain(gates.map(|(_, open)| open)).map(|swap| &*swap.path)
-}
-
-/// Whether all barriers are in place, so that no server can have written since.
-pub(super) fn is_blocked(fs: &dyn Fs, journal: &Journal) -> Result<bool, Error> {
-    for barrier in &journal.barriers {
-        if !is_barrier(fs, barrier)? {
-            return Ok(false);
-        }
-    }
-    Ok(!journal.barriers.is_empty())
-}
-
-/// Whether the barrier at `path` is in place.
-pub(super) fn is_barrier(fs: &dyn Fs, path: &Path) -> Result<bool, Error> {
-    match kind_of(fs, path)? {
-        Some(FileKind::Dir) => Ok(fs.list(path).map_err(failed("list", path))?.is_empty()),
-        Some(FileKind::File) => is_marker(fs, path),
-        _ => Ok(false),
-    }
-}
-
-fn is_marker(fs: &dyn Fs, file: &Path) -> Result<bool, Error> {
-    let (marker, observer) = (FileDigest::of_marker(), &mut Unobserved);
-    Ok(fs.metadata(file).map_err(failed("access", file))?.size_bytes == marker.size_bytes
-        && digest_of_file(fs, file, &mut Progress::copying(0, observer)?)? == marker)
-}
-
-/// The swaps that remove the barriers on the way to `direction`.
-fn openings(journal: &Journal, direction: Direction) -> Vec<Swap> {
-    match direction {
-        Direction::New => journal.open.clone(),
-        Direction::Old => journal.close.iter().rev().map(Swap::reversed).collect(),
-    }
-}
-
-/// Whether [`run`] would remove nothing but barriers from the node. Every swap counts: a file that only
-/// waits outside is absent from its waiting place both before and after the change.
-pub(super) fn only_barriers_remain(
-    fs: &dyn Fs,
-    journal: &Journal,
-    direction: Direction,
-) -> Result<bool, Error> {
-    let openings = openings(journal, direction);
-    for swap in batches(journal, direction).concat() {
-        let is_harmless =
-            is_done(fs, &swap)? || openings.contains(&swap) && has_no_data(fs, &swap.path)?;
-        if !is_harmless {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
-fn is_done(fs: &dyn Fs, Swap { path, incoming, outgoing, .. }: &Swap) -> Result<bool, Error> {
-    let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
-    Ok(match (incoming, outgoing) {
-        (Some(incoming), _) => !exists(fs, incoming)? || identity(incoming) == identity(path),
-        (None, Some(outgoing)) => exists(fs, outgoing)?,
-        (None, None) => true,
-    })
-}
-
-/// Whether all files at or below `top` are markers or empty.
-fn has_no_data(fs: &dyn Fs, top: &Path) -> Result<bool, Error> {
-    for file in files_below(fs, [top])? {
-        let is_empty = fs.metadata(&file).map_err(failed("access", &file))?.size_bytes == 0;
-        if !is_empty && !is_marker(fs, &file)? {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
-/// The files of `direction` whose place a barrier has: where each waits, and its path in the node.
-pub(super) fn displaced_by_barriers(
-    fs: &dyn Fs,
-    journal: &Journal,
-    direction: Direction,
-) -> Result<Vec<(PathBuf, PathBuf)>, Error> {
-    let mut displaced = Vec::new();
-    for Swap { path, incoming, .. } in openings(journal, direction) {
-        if let Some(incoming) = incoming
-            && is_barrier(fs, &path)?
-        {
-            displaced.push((incoming.0, path.0));
-        }
-    }
-    Ok(displaced)
 }
 
 /// Gives the node the files of `direction`, durably. `observer` cannot stop this.
@@ -192,58 +55,28 @@ pub(super) fn run(
     let mut switch =
         Switch { fs, unsynced: Unsynced::default(), observer: &mut Unstoppable(observer) };
     if direction == Direction::New {
-        journal.handovers.iter().try_for_each(|it| hand_over(fs, it, direction))?;
+        for handover in &journal.handovers {
+            set_access(fs, &handover.path, handover.after)?;
+        }
     }
     for batch in batches(journal, direction) {
         switch.batch(&batch)?;
     }
     if direction == Direction::Old {
-        journal.handovers.iter().try_for_each(|it| hand_over(fs, it, direction))?;
+        for handover in &journal.handovers {
+            set_access(fs, &handover.path, handover.before)?;
+        }
     }
     Ok(())
 }
 
-/// Prepares the files of an interrupted run for the other functions. The renames that it has made are
-/// synced, so that no later one can overtake them.
-pub(super) fn settle(fs: &dyn Fs, journal: &Journal) -> Result<(), Error> {
-    let mut unsynced = Unsynced::default();
-    // The journal itself was renamed out of one of these directories.
-    journal.work_dirs.iter().for_each(|dir| unsynced.add_dir(dir));
-    for swap in journal.swaps() {
-        finish_exchange(fs, swap, &mut unsynced)?;
-        finish_exchange(fs, &swap.reversed(), &mut unsynced)?;
-        let Swap { path, incoming, outgoing, .. } = swap;
-        for name in [path].into_iter().chain(incoming).chain(outgoing) {
-            if kind_of(fs, parent_of(name))? == Some(FileKind::Dir) {
-                remove_tree(fs, &with_suffix(name, PARTIAL_SUFFIX))?;
-                unsynced.add(name);
-            }
-        }
-    }
-    unsynced.sync(fs)?;
-    let mut closings = journal.close.iter().cloned().chain(journal.open.iter().map(Swap::reversed));
-    closings.try_for_each(|swap| remove_spare_copy(fs, &swap))
-}
-
-/// Removes the copy that was made of a file which its marker has not yet replaced. A server may have
-/// written to the file since.
-fn remove_spare_copy(fs: &dyn Fs, closing: &Swap) -> Result<(), Error> {
-    let Swap { path, incoming: Some(marker), outgoing: Some(copy), .. } = closing else {
-        return Ok(());
-    };
-    for file in [path, marker, copy] {
-        if kind_of(fs, file)? != Some(FileKind::File) {
-            return Ok(());
-        }
-    }
-    if is_marker(fs, marker)? && !is_marker(fs, path)? {
-        fs.remove(copy).map_err(failed("remove", copy))?;
-    }
-    Ok(())
-}
-
-/// After an exchange the old file has the name of the incoming one. Only its kind shows that.
-fn finish_exchange(fs: &dyn Fs, swap: &Swap, unsynced: &mut Unsynced) -> Result<(), Error> {
+/// After an exchange of a file and a directory, the old one has the name `incoming`, and only its kind
+/// shows that. This moves it on to `outgoing`.
+pub(super) fn finish_exchange(
+    fs: &dyn Fs,
+    swap: &Swap,
+    unsynced: &mut Unsynced,
+) -> Result<(), Error> {
     let Swap {
         incoming: Some(incoming),
         outgoing: Some(outgoing),
@@ -259,32 +92,13 @@ fn finish_exchange(fs: &dyn Fs, swap: &Swap, unsynced: &mut Unsynced) -> Result<
     }
 }
 
-/// Whether a run stopped between the two renames that stand in for an exchange, and no server has
-/// created a file at that path since.
-pub(super) fn is_between_renames(fs: &dyn Fs, journal: &Journal) -> Result<bool, Error> {
-    for swap in journal.swaps().filter(|swap| swap.incoming_is_dir.is_some()) {
-        if let (Some(incoming), Some(outgoing)) = (&swap.incoming, &swap.outgoing)
-            && exists(fs, incoming)?
-            && exists(fs, outgoing)?
-            && !exists(fs, &swap.path)?
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-fn is_copy(fs: &dyn Fs, (from, to): (&Path, &Path)) -> bool {
+fn is_copy(fs: &dyn Fs, from: &Path, to: &Path) -> bool {
     let open = |path| fs.open(path, OpenMode::Read);
     open(from).and_then(|from| have_same_bytes(&*from, &*open(to)?)).unwrap_or(false)
 }
 
-fn hand_over(
-    fs: &dyn Fs,
-    Handover { path, before, after }: &Handover,
-    direction: Direction,
-) -> Result<(), Error> {
-    let access = if direction == Direction::New { after } else { before };
+/// Durably sets the owner and the mode of `path`.
+fn set_access(fs: &dyn Fs, path: &Path, access: Access) -> Result<(), Error> {
     let owner = Owner { uid: access.uid, gid: access.gid };
     // The change may have set the file aside already.
     let Ok(found) = fs.symlink_metadata(path) else { return Ok(()) };
@@ -316,7 +130,7 @@ impl Switch<'_> {
         for swap in swaps {
             has_second_names |= self.take_out(swap)?;
         }
-        // The next rename takes the first name of such a file.
+        // `put_in` overwrites the first name of such a file, so its second name must be durable.
         if has_second_names {
             self.unsynced.sync(self.fs)?;
         }
@@ -324,16 +138,23 @@ impl Switch<'_> {
         self.unsynced.sync(self.fs)
     }
 
-    /// Gives the old file its place among the kept ones. Returns whether it still has its name in the
-    /// node too, which is so if a file replaces it: a server that found the name free would start empty.
+    /// Gives the old file the name `outgoing`. Returns whether that is a second name: if a file replaces
+    /// the old file, the old file stays in the node until then, so that its name is never free.
     fn take_out(&mut self, swap: &Swap) -> Result<bool, Error> {
-        let (fs, Swap { path, incoming, outgoing, .. }) = (self.fs, swap);
+        let fs = self.fs;
+        let Swap { path, incoming, outgoing, .. } = swap;
         let (Some(outgoing), Some(old)) = (outgoing, kind_of(fs, path)?) else { return Ok(false) };
-        let new = incoming.as_deref().map(|path| kind_of(fs, path)).transpose()?;
-        if new == Some(None) || exists(fs, outgoing)? {
+
+        // An earlier run has done this step if the incoming file is gone, or the outgoing file exists.
+        let mut is_replaced_by_file = false;
+        if let Some(incoming) = incoming {
+            let Some(new) = kind_of(fs, incoming)? else { return Ok(false) };
+            is_replaced_by_file = matches!(new, FileKind::File | FileKind::Link);
+        }
+        if exists(fs, outgoing)? {
             return Ok(false);
         }
-        let is_replaced_by_file = matches!(new, Some(Some(FileKind::File | FileKind::Link)));
+
         if is_replaced_by_file && old == FileKind::Link && fs.link(path, outgoing).is_ok() {
             self.unsynced.add(outgoing);
             return Ok(true);
@@ -346,7 +167,10 @@ impl Switch<'_> {
             self.unsynced.add(outgoing);
             return Ok(true);
         }
-        if let Some(incoming) = incoming.as_deref().filter(|_| swap.incoming_is_dir.is_some()) {
+        // A rename cannot replace a directory with a file, or the reverse, but an exchange can.
+        if let Some(incoming) = incoming
+            && swap.incoming_is_dir.is_some()
+        {
             match fs.exchange_across(path, incoming) {
                 Err(error) if error.kind() == ErrorKind::Unsupported => {}
                 exchanged => {
@@ -359,6 +183,7 @@ impl Switch<'_> {
         self.unsynced.rename(fs, path, outgoing).map(|()| false)
     }
 
+    /// Moves the new file to its path in the node, unless an earlier run has done so.
     fn put_in(&mut self, Swap { path, incoming, .. }: &Swap) -> Result<(), Error> {
         let fs = self.fs;
         let Some(incoming) = incoming else { return Ok(()) };
@@ -370,7 +195,7 @@ impl Switch<'_> {
         match fs.move_to(incoming, path) {
             Err(error) if error.kind() == ErrorKind::CrossesDevices && new == FileKind::File => {
                 // An interrupted run may have made the copy, and the disk may have no room for two.
-                if !is_copy(fs, (incoming, path)) {
+                if !is_copy(fs, incoming, path) {
                     self.copy_over(incoming, path)?;
                 }
                 fs.sync_dir(parent_of(path)).map_err(failed("sync", parent_of(path)))?;
@@ -380,7 +205,7 @@ impl Switch<'_> {
                 self.unsynced.add(path);
             }
         }
-        // A rename between two names of one file does nothing.
+        // `incoming` remains after a copy, and after a rename between two names of one file.
         if exists(fs, incoming)? {
             fs.remove(incoming).map_err(failed("remove", incoming))?;
         }
@@ -388,7 +213,7 @@ impl Switch<'_> {
         Ok(())
     }
 
-    /// Makes `to` a copy of the file `from` in one step.
+    /// Atomically makes `to` a copy of the file `from`.
     fn copy_over(&mut self, from: &Path, to: &Path) -> Result<(), Error> {
         let partial = with_suffix(to, PARTIAL_SUFFIX);
         remove_tree(self.fs, &partial)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::change::files::{kind_of, moved, tree};
+use crate::change::files::{kind_of, moved, total_bytes, tree};
 use crate::change::inventory::{Progress, digest_of_file};
 use crate::change::plan::{Content, Plan, targets_of};
 use crate::change::{Change, Error, Node};
@@ -37,7 +37,7 @@ impl Node {
             if top.starts_with(node_top) {
                 continue;
             }
-            for (path, kind) in tree(self.fs.as_ref(), top)? {
+            for (path, kind) in tree(self.fs(), top)? {
                 let successor = match (&item.new, kind) {
                     (_, FileKind::Dir | FileKind::Other) => continue,
                     (Some(Content::Copy(new)), FileKind::File) => Some(moved(&path, top, new)),
@@ -57,9 +57,8 @@ impl Taken {
         if kind_of(fs, successor)? != Some(FileKind::File) {
             return Ok(false);
         }
-        let size_bytes = |path| fs.metadata(path).map_or(0, |found| found.size_bytes);
-        let total_bytes = size_bytes(&self.path).saturating_add(size_bytes(successor));
-        let mut progress = Progress::comparing(total_bytes, observer)?;
+        let mut progress =
+            Progress::comparing(total_bytes(fs, &[&*self.path, successor]), observer)?;
         let is_same = digest_of_file(fs, &self.path, &mut progress)?
             == digest_of_file(fs, successor, &mut progress)?;
         progress.finish()?;

@@ -27,8 +27,8 @@ pub(super) const RESULT: &str = "result";
 pub(super) struct WorkDirs {
     fs: Arc<dyn Fs>,
     home: PathBuf,
-    /// The logs whose program would take old files below them for its own.
-    greedy_logs: Vec<PathBuf>,
+    /// The logs whose program reads subdirectories, and so would take the old files there for its own.
+    recursive_logs: Vec<PathBuf>,
     pub number: u64,
     by_anchor: BTreeMap<PathBuf, PathBuf>,
     pub unsynced: Unsynced,
@@ -39,10 +39,10 @@ impl WorkDirs {
     pub fn new(node: &Node) -> WorkDirs {
         let files = node.fs.list(&node.home.join(CHANGES_FOLDER)).unwrap_or_default();
         let last = files.iter().filter_map(|file| Some(parse_name(file)?.0)).max();
-        let greedy = node.logs.iter().filter(|log| log.format.reads_subdirectories());
+        let recursive = node.logs.iter().filter(|log| log.format.reads_subdirectories());
         WorkDirs {
             fs: Arc::clone(&node.fs),
-            greedy_logs: greedy.map(|log| resolved(node.fs.as_ref(), &log.path)).collect(),
+            recursive_logs: recursive.map(|log| resolved(node.fs(), &log.path)).collect(),
             home: node.home.clone(),
             number: last.unwrap_or_default().saturating_add(1),
             by_anchor: BTreeMap::new(),
@@ -55,18 +55,17 @@ impl WorkDirs {
         if let Some(dir) = self.by_anchor.get(anchor) {
             return Ok(dir.clone());
         }
-        if self.greedy_logs.iter().any(|log| anchor.starts_with(log)) {
+        if self.recursive_logs.iter().any(|log| anchor.starts_with(log)) {
             let why = "this directory is a mount point or the target of a symbolic link, so the \
                 old files would have to stay inside it, where the server would read them";
             return Err(Error::Unfit(anchor.to_owned(), why));
         }
-        let (fs, folder) = (self.fs.as_ref(), anchor.join(CHANGES_FOLDER));
-        let mut dir = folder.join(match anchor == self.home {
-            true => self.number.to_string(),
-            false => format!("{}{}", self.number, suffix_of(&self.home)),
-        });
-        // An interrupted run leaves only copies. Old files are the node's own, also without a journal.
-        while !files_below(fs, [dir.join(OLD).as_path()])?.is_empty() {
+        let fs = self.fs.as_ref();
+        let folder = anchor.join(CHANGES_FOLDER);
+        let mut dir = folder.join(format!("{}{}", self.number, suffix_at(anchor, &self.home)));
+        // What an interrupted run has left under this name is removed, because it is only copies. But old
+        // files are the node's own even without a journal, so another name is chosen then.
+        while !files_below(fs, &[dir.join(OLD)])?.is_empty() {
             dir.as_mut_os_string().push("+");
         }
         remove_tree(fs, &dir)?;
@@ -92,6 +91,7 @@ impl WorkDirs {
         let path = self.at(anchor)?.join(folder).join(below);
         let fs = self.fs.as_ref();
         let created = self.unsynced.create_dirs(fs, parent_of(&path))?;
+        // Each new directory mirrors a directory above `real`, and gets its owner and access from there.
         let dirs = path.ancestors().skip(1).take(below.iter().count());
         for (dir, original) in dirs.zip(real.ancestors()) {
             if created.as_ref().is_some_and(|top| dir.starts_with(top)) {
@@ -125,9 +125,14 @@ impl Drop for WorkDirs {
     }
 }
 
-/// Tells the work directories of `home` from those of other nodes on the same disk.
+/// Distinguishes the work directories of `home` from those of other nodes on the same disk.
 pub(super) fn suffix_of(home: &Path) -> String {
     format!("-{:016x}", xxh3_64(home.as_os_str().as_encoded_bytes()))
+}
+
+/// What follows the number of a change of `home` in the name of its work directory at `anchor`.
+pub(super) fn suffix_at(anchor: &Path, home: &Path) -> String {
+    if anchor == home { String::new() } else { suffix_of(home) }
 }
 
 /// Removes a work directory, and the folder of changes if nothing else is in it.
