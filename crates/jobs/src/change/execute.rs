@@ -81,7 +81,7 @@ impl Lease<'_> {
             ));
         }
 
-        // The digests must be taken under the lock, because the copies are compared with them.
+        // The digests serve twice: the journal records them, and each copy is compared with them.
         let watched = plan.watched(change);
         let sources = plan.copied_sources();
         let inputs = [watched.as_slice(), &sources].concat();
