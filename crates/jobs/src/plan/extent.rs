@@ -13,8 +13,7 @@ use std::path::Path;
 use crate::compare::nodes::{Compared, NodeView};
 use crate::model::{LogIndex, Term};
 use crate::node::{Log, Membership, StateEnd, Terms};
-use crate::plan::recovery::end_of;
-use crate::plan::{Cluster, IntactStore, Planner, can_vote, views};
+use crate::plan::{Cluster, IntactStore, Planner, can_vote, end_of, views};
 use crate::store::StoreError;
 
 /// How far a log reaches, together with its own state.
@@ -85,7 +84,7 @@ impl Extent {
 /// The writes of an intact snapshot or store, which a recovery must keep.
 pub(super) struct AppliedWrites {
     state: StateEnd,
-    /// The term of the last one, according to the state or else to a log that has committed it.
+    /// The term of the last write, according to the state or else to a log that has committed it.
     term: Option<Term>,
 }
 
@@ -98,7 +97,9 @@ impl AppliedWrites {
 
     /// Supplies the term that `log` may lack if it ends with these writes.
     pub fn supply_term(&self, log: &mut Extent) {
-        if let Some(term) = self.term.filter(|_| log.last() == self.state.index) {
+        if let Some(term) = self.term
+            && log.last() == self.state.index
+        {
             log.end = log.end.max((term, self.state.index));
         }
     }
@@ -107,7 +108,7 @@ impl AppliedWrites {
         log.covers(self.state) || log.covers(StateEnd { term: self.term, ..self.state })
     }
 
-    /// Whether `log` has gone on in a later term without them. Its leader may have been deposed, or may have
+    /// Whether `log` has continued in a later term without these writes. Its leader may have been deposed, or may have
     /// led a cluster that was recovered or restored, and has acknowledged other writes.
     pub fn are_bypassed_by(&self, log: &Extent) -> bool {
         self.term.is_some() && log.latest_term() > self.term && !self.are_in(log)
@@ -136,7 +137,7 @@ impl<'c> Extents<'c> {
 }
 
 impl Planner<'_> {
-    /// `store` is the newest one of the nodes.
+    /// `store` is the newest store of the nodes. If its node is intact, it counts as the state of that node.
     pub(super) fn extents<'c>(
         &self,
         cluster: &Cluster<'c>,
@@ -164,7 +165,7 @@ impl Planner<'_> {
     ) -> Result<Option<Extent>, StoreError> {
         let subject = self.subject(Path::new(&view.path));
         let (Some(end), Some(subject)) = (end_of(view), subject) else { return Ok(None) };
-        let snapshot =
+        let mut state =
             view.snapshot.as_ref().map(|known| StateEnd::of_snapshot(known.index, known.term));
         let node = if let Compared::Summary(summary) = subject {
             summary.node_state().ok().map(|(node, _)| node)
@@ -174,9 +175,10 @@ impl Planner<'_> {
         };
         let log = node.and_then(|node| node.log(&view.group));
         // An application keeps its snapshots elsewhere, but purges only what one of them has.
-        let is_application = node.is_some_and(|node| node.application.is_some());
-        let purged = log.and_then(|log| log.state.compacted).filter(|_| is_application);
-        let state = snapshot.or(purged.map(|id| StateEnd::of_snapshot(id.index, id.term)));
+        if node.is_some_and(|node| node.application.is_some()) {
+            let purged = log.and_then(|log| log.state.compacted);
+            state = state.or(purged.map(|id| StateEnd::of_snapshot(id.index, id.term)));
+        }
         Ok(Some(Extent {
             memberships: log.map(Log::memberships).unwrap_or_default(),
             end,

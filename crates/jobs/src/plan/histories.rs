@@ -43,7 +43,7 @@ impl Planner<'_> {
         }
         let mut related = Vec::new();
         for view in cluster.given.iter().filter(|view| !is_of_other_cluster(view)) {
-            if self.nodes.iter().any(|path| *path == *view.path) {
+            if self.is_node(&view.path) {
                 continue;
             }
             let mut subjects = nodes.clone();

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compare::nodes::{Compared, Comparison};
+use crate::compare::nodes::Compared;
 use crate::event::Observer;
 use crate::model::{Code, Finding, GroupId, LogIndex, Severity};
 use crate::plan::extent::{AppliedWrites, Extents};
@@ -13,15 +13,26 @@ use crate::plan::{Cluster, Plan, Planner};
 use crate::rewind::history::entries_before_state;
 use crate::store::StoreError;
 
+/// The state of a damaged `node` has the entries up to `last`, and no ready voter has them all.
+pub(super) struct StateAhead {
+    pub node: PathBuf,
+    pub last: LogIndex,
+}
+
 /// Why the majority must not simply start.
 pub(super) enum Objection {
-    /// The state of this damaged `node` has the entries up to `last`, and no ready voter has them all.
-    Outdated { node: PathBuf, last: LogIndex },
+    /// The voters lack writes that a damaged node has.
+    Outdated(StateAhead),
     /// This plan comes first.
     Plan(Plan),
 }
 
 impl Planner<'_> {
+    /// Checks in this order:
+    ///
+    /// 1. Some ready voter may have the writes of each damaged node's state.
+    /// 2. Those states are of one history with the log that would lead.
+    /// 3. Some ready voter may have the writes of each given file, or else no recovery would save them.
     pub(super) fn objection_to_start(
         &self,
         cluster: &Cluster<'_>,
@@ -31,10 +42,7 @@ impl Planner<'_> {
             return Ok(None);
         }
         // The comparison has already considered each file with a log.
-        let is_compared = |path: &Path| {
-            cluster.given.iter().any(|view| *path == *view.path && view.left_out.is_none())
-        };
-        let files = self.given_files(cluster).into_iter().filter(|path| !is_compared(path));
+        let files = self.given_files(cluster).into_iter().filter(|path| !cluster.is_compared(path));
         let of_files = self.intact_states(files, observer);
         let of_nodes = self.intact_states(cluster.damaged(), observer);
         if of_nodes.is_empty() && of_files.is_empty() {
@@ -42,8 +50,10 @@ impl Planner<'_> {
         }
         let extents = self.extents(cluster, None)?;
         if let Some(state) = self.ahead_of_voters(&of_nodes, cluster, &extents)? {
-            let node = state.path.clone();
-            return Ok(Some(Objection::Outdated { node, last: state.end.index }));
+            return Ok(Some(Objection::Outdated(StateAhead {
+                node: state.path.clone(),
+                last: state.end.index,
+            })));
         }
         if let Some((path, log)) = kept_by(None, cluster, &extents)
             && let Some(choice) = choice_of_history(&of_nodes, &path, &log, &extents)
@@ -88,6 +98,7 @@ impl Planner<'_> {
         Ok(ahead.into_iter().max_by_key(|state| state.end.recency()))
     }
 
+    /// Returns false only if the files prove that `voter` lacks writes of `state`.
     fn may_have_writes(
         &self,
         voter: &Path,
@@ -127,22 +138,4 @@ impl Planner<'_> {
         );
         Some(Finding::note(Code::UNCHECKED, found).as_severity(Severity::Warning))
     }
-}
-
-/// Reports that the voters must not elect a leader, because only the state of `node` reaches `last`.
-pub(super) fn report_outdated_voters(comparison: &mut Comparison, node: &Path, last: LogIndex) {
-    let cluster = &mut comparison.outcome.cluster;
-    for verdict in &mut cluster.groups {
-        verdict.may_lead.clear();
-        verdict.most_complete.clear();
-    }
-    for view in &mut cluster.nodes {
-        view.may_lead = view.may_lead.and(Some(false));
-    }
-    let node = node.display();
-    let found = format!(
-        "{node} has an intact state with the committed entries up to {last}, which no intact voter has. \
-         These voters are old copies, or have lost writes"
-    );
-    comparison.outcome.findings.extend([Finding::note(Code::LOST_COMMIT, found)]);
 }

@@ -4,15 +4,15 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use crate::assess::{self, Assessment, Kind};
-use crate::change::later_writes_script;
-use crate::change::{Node, place_of_log};
+use crate::change::{Node, later_writes_script, place_of_log};
 use crate::compare::nodes::{Compared, Comparison, NodeView, WhyNotKind};
 use crate::event::Observer;
 use crate::gate;
 use crate::model::remedy::Loss;
 use crate::model::{Code, LogIndex};
-use crate::plan::recovery::end_of;
-use crate::plan::{Plan, Planner, can_vote, is_of_other_cluster, procedures, views};
+use crate::plan::{
+    Backup, Plan, Planner, can_vote, end_of, hindrance, is_of_other_cluster, procedures, views,
+};
 use crate::repair::UnusedKind;
 use crate::store::journal::{Recorded, resolved};
 use crate::store::servers::{has_word_for_copy, original_of};
@@ -29,27 +29,29 @@ pub struct Member {
     pub(super) remains: Option<Recognised>,
 }
 
+/// What a node needs before it can take part in an election.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Condition {
     /// It can start and vote.
     Ready,
-    /// It can after its recommended fix.
+    /// It can start and vote after its recommended fix.
     Repairable,
     /// After its recommended fix, it must wait for a leader.
     RepairableForLeader,
-    /// It has had such a fix.
+    /// It has had a fix after which it must wait for a leader.
     Waiting,
     /// Only a leader or a recovery makes it usable.
     Lost,
     /// It has no error, but it is empty, a copy or a non-voter.
     NoVote,
-    /// It is no member any more.
+    /// It is no longer a member.
     Removed,
     /// It has steps of its own, or may not belong to the cluster.
     Undecided,
 }
 
 impl Member {
+    /// Whether it is damaged, and so cannot start before a repair or an election.
     pub(super) fn starts_later(&self) -> bool {
         matches!(
             self.condition,
@@ -63,6 +65,14 @@ impl Member {
     /// Its id, if a file records that.
     pub(super) fn id(&self) -> Option<&String> {
         self.description().or(self.remains.as_ref())?.ownership.as_ref()?.node.as_ref()
+    }
+
+    /// Whether `backup` was made of this node. The ids decide, or else the names of the directories.
+    pub(super) fn is_origin_of(&self, backup: &Backup) -> bool {
+        match self.id().zip(backup.member.as_ref()) {
+            Some((own, recorded)) => own == recorded,
+            None => self.path.file_name() == backup.origin.file_name(),
+        }
     }
 
     pub(super) fn has_errors(&self) -> bool {
@@ -92,6 +102,7 @@ impl Member {
         self.condition == Condition::Waiting
     }
 
+    /// Its condition according to its assessment and its `view`. The first rule that applies decides.
     fn condition_by_files(&self, view: Option<&NodeView>) -> Condition {
         let assessment = &self.assessment;
         let is_unsupported = matches!(
@@ -105,6 +116,7 @@ impl Member {
             return Condition::Removed;
         }
         let fix = assessment.recommended().filter(|fix| !fix.is_tidying);
+        // A fix decides only if it changes the node, and needs nothing more from the operator.
         if let Some(fix) = fix.filter(|fix| fix.changes_node() && fix.needs.is_empty()) {
             match (assessment.needs_leader(), fix.kind) {
                 (true, Kind::NewLog) => return Condition::RepairableForLeader,
@@ -114,7 +126,7 @@ impl Member {
                 (false, _) => {}
             }
         }
-        let hindrance = view.and_then(|view| view.why_not.as_ref()).map(|why| why.kind);
+        let hindrance = view.and_then(hindrance);
         let has_own_steps =
             fix.is_some_and(|fix| fix.kind == Kind::Manual && fix.loss.loses == Loss::Nothing);
         if view.is_some_and(|view| view.recovery.is_some()) {
@@ -136,6 +148,7 @@ impl Member {
 }
 
 impl Planner<'_> {
+    /// Assesses the node at `path` alone, and again with its bases if it may be damaged.
     pub(super) fn assess(
         &self,
         path: &Path,
@@ -144,8 +157,7 @@ impl Planner<'_> {
     ) -> Result<Member, StoreError> {
         let mut request = self.request.clone();
         let mut assessment = request.run(self.fs, self.clock, path, observer);
-        let copies = self.nodes.iter().chain(self.backups.iter().map(|backup| &backup.path));
-        request.bases = copies.filter(|copy| *copy != path).cloned().collect();
+        request.bases = self.nodes_and_backups().filter(|copy| *copy != path).cloned().collect();
         // Without checksums, only the comparison shows a changed value.
         let is_suspect = assessment.report.problem.is_some()
             || !assessment.report.findings.is_sound()
@@ -194,11 +206,13 @@ impl Planner<'_> {
         Some((change.clone(), has_advanced.unwrap_or(node.conditions_of_start().is_empty())))
     }
 
+    /// Whether the last change of the node has made it wait for a leader, and none has sent it entries yet.
     pub(super) fn waits_for_leader(&self, path: &Path, observer: &mut dyn Observer) -> bool {
         let change = self.last_change(path, |change| change.journal.needs_leader(), observer);
         change.is_some_and(|(_, has_advanced)| !has_advanced)
     }
 
+    /// The plan if a recovery has prepared the node at `path`, and is not complete yet.
     /// A recovery records its remaining steps as the conditions of its change.
     pub(super) fn prepared(
         &self,
@@ -233,7 +247,7 @@ impl Planner<'_> {
         Some(Plan::Prepared { node: path.to_owned(), steps: change.journal.conditions, script })
     }
 
-    /// Leaves one directory for each node. The others remain bases, but are no further voters.
+    /// Leaves one directory for each node. The others remain bases, but do not count as further voters.
     pub(super) fn drop_copies(&self, members: &mut Vec<Member>) {
         let real = |member: &Member| resolved(self.fs.as_ref(), &member.path);
         let is_same_node = |original: &Member, other: &Member| {
@@ -242,6 +256,7 @@ impl Planner<'_> {
             has_same_id || source == real(original)
         };
         let mut candidates = std::mem::take(members);
+        // Of two directories of one node, prefer the one whose name does not suggest a copy.
         candidates.sort_by_key(|member| {
             (has_word_for_copy(Path::new(""), &member.path), member.path.clone())
         });
@@ -257,7 +272,7 @@ impl Planner<'_> {
     fn may_be_foreign(&self, member: &Member, comparison: Option<&Comparison>) -> bool {
         let Some(repaired) = member.assessment.repaired() else { return false };
         let is_intact_node = |path: &String| {
-            self.nodes.iter().any(|node| *node == **path)
+            self.is_node(path)
                 && views(comparison).iter().any(|view| view.path == *path && can_vote(view))
         };
         let mut contradicting = repaired.account.bases.iter().filter(|base| {
@@ -275,8 +290,10 @@ impl Planner<'_> {
         Some(proven.newest?.index)
     }
 
-    /// Whether `path` is an empty directory, as the mount point of a missing disk is.
-    pub(super) fn is_blank(&self, path: &Path) -> bool {
-        self.fs.list(path).is_ok_and(|names| names.is_empty())
+    /// The nodes that are empty directories, as the mount point of a missing disk is.
+    pub(super) fn blank_nodes(&self) -> Vec<PathBuf> {
+        let mut nodes = self.nodes.clone();
+        nodes.retain(|path| self.fs.list(path).is_ok_and(|names| names.is_empty()));
+        nodes
     }
 }

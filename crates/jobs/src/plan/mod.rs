@@ -1,36 +1,69 @@
-//! Decides how a cluster with damaged nodes gets a leader again. Each node is assessed with all other
-//! nodes and backups as its bases. `compare`, `recover` and `verify --base` print parts of this plan.
+//! Decides how a cluster with damaged nodes gets a leader again. `compare`, `recover` and
+//! `verify --base` print parts of this plan.
 //!
-//! A node that may start only after the others have elected a leader does not count for the
-//! majority. If every voter was given, a backup serves only as a base, and so does a copy of a
-//! node.
+//! The first rule that applies decides. "No plan" means that the comparison already has all the steps,
+//! or that the operator must first decide something that the comparison reports.
+//!
+//! 1. If a recovery has already prepared a node: [`Plan::Prepared`] or [`Plan::Revert`] (`member`).
+//! 2. If the comparison has found separate histories: [`Plan::Choose`].
+//! 3. If the cluster is sound, no node waits for a leader, and no number of voters was stated: no plan.
+//!
+//! Otherwise each node is assessed, with all other nodes and the backups as its bases (`member`). A
+//! sharded cluster continues with rule 7.
+//!
+//! 4. If the nodes of an application are each intact or empty, and have no majority:
+//!    [`Plan::Recover`] without a change to any node, [`Plan::Choose`], or no plan (`restart`).
+//! 5. If a restore separates the stores and files: [`Plan::Choose`] or [`Plan::LeaveOut`] (`restores`,
+//!    `restore_signs`).
+//! 6. A majority must have the writes of every intact state (`majority`). If it lacks those of a damaged
+//!    node, it does not count as a majority. If it has continued without them: [`Plan::Choose`]. If it
+//!    lacks those of a given file, rule 10 applies at once, unless its recovery would not save them either.
+//! 7. If nodes can be repaired now: [`Plan::Repair`], or no plan for a single node without a backup.
+//! 8. If the nodes may not be one cluster with one history: no plan. Rules 5 and 6 skip such nodes.
+//! 9. If a majority can start: [`Plan::Start`], or no plan if no node is damaged.
+//! 10. Otherwise the cluster needs a recovery, which gives up all other data:
+//!     1. If only the summary of a damaged node is here, and may matter: [`Plan::Gather`].
+//!     2. The node or backup that saves the most is kept (`keep`): [`Plan::Recover`],
+//!        [`Plan::KeepOnly`], [`Plan::Restore`], [`Plan::FromStore`] or [`Plan::NeedsBackup`].
+//!     3. [`Plan::NewerFile`] replaces that plan if a given file has more (`newer_file`).
+//!     4. [`Plan::Choose`] replaces it if another history would be given up (`histories`, `states`).
+//!
+//! Terms:
+//!
+//! - A *ready* voter can start and vote as it is. A node that may start only after the others have
+//!   elected a leader counts as *damaged*, and does not count for the majority.
+//! - A *base* is another copy of the log, from which a repair takes entries. If every voter was given,
+//!   a backup serves only as a base, and so does a copy of a node.
+//! - A *state* is a snapshot or a *store*, which is the database of the state machine.
+//! - The *given files* are the backups and saved snapshots. A *view* is a row of the comparison.
 
 mod extent;
 mod histories;
+mod keep;
+mod known_entries;
 mod majority;
 mod member;
 mod newer_file;
 mod newest_state;
 mod procedures;
 mod recovery;
+mod restart;
 mod restore_signs;
 mod restores;
 mod states;
 mod survivor;
+mod verdict;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::assess;
 use crate::compare::members_file::MembersFile;
-use crate::compare::nodes::empty_voters::Restart;
 use crate::compare::nodes::{
-    Compared, Comparison, ConflictKind, LeftOutKind, NoRestart, NodeView, Standing, WhyNot,
-    WhyNotKind,
+    Compared, Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNotKind,
 };
 use crate::event::Observer;
-use crate::model::{Code, Finding, IndexRange, LogIndex, Severity, Term};
-use crate::plan::newest_state::NewestState;
+use crate::model::{IndexRange, LogIndex, Term};
 use crate::store::{FailedReads, StoreError};
 use crate::vfs::{Clock, Fs};
 use majority::Objection;
@@ -61,49 +94,17 @@ pub struct Planner<'p> {
     pub subjects: &'p [(&'p str, Result<Compared<'p>, &'p str>)],
 }
 
+/// A backup that the operator has given.
 pub struct Backup {
     pub path: PathBuf,
     /// The directory that it was made of.
     pub origin: PathBuf,
+    /// The id of the member that it records.
     pub member: Option<String>,
 }
 
-/// What to do next.
+/// What to do next. The variants follow the order of the rules at the top of this module.
 pub enum Plan {
-    /// Repair these nodes in this order, and plan again. The `later` nodes will need a leader in any case.
-    Repair {
-        members: Vec<Member>,
-        later: Vec<Member>,
-    },
-    /// The `first` nodes elect a leader, and the `later` ones then follow their own remedies.
-    Start {
-        first: Vec<PathBuf>,
-        later: Vec<Member>,
-    },
-    /// A backup has more than the nodes can save. Restore it, and plan again.
-    Restore {
-        backup: PathBuf,
-        node: Option<PathBuf>,
-        last: LogIndex,
-    },
-    /// Recover the cluster from these nodes as they are, and give up the others.
-    KeepOnly(Vec<PathBuf>),
-    /// The newest store has no usable log. The `lost` entries after it are known to have existed.
-    FromStore {
-        store: IntactStore,
-        lost: Option<IndexRange>,
-    },
-    /// This file has more than any other plan would keep.
-    NewerFile(Box<NewerFile>),
-    /// This file is from before a restore, and the nodes have later writes. Plan again without it.
-    LeaveOut(PathBuf),
-    /// The damaged nodes do not share one history, for this reason. The operator must choose among them.
-    Choose(String),
-    /// The damaged nodes of which only these summaries were given are needed here for a salvage.
-    Gather(Vec<PathBuf>),
-    /// No node can start, and the given files make none of them usable. Only a further backup helps.
-    NeedsBackup,
-    Recover(Box<Recovery>),
     /// A recovery has prepared this node, and the other nodes have not joined it yet.
     Prepared {
         node: PathBuf,
@@ -111,21 +112,38 @@ pub enum Plan {
         /// The script that repeats the writes after a hole.
         script: Option<PathBuf>,
     },
-    /// A recovery has prepared this node without an intact one that is `ahead`. Revert it, and plan again.
-    Revert {
-        node: PathBuf,
-        ahead: PathBuf,
-    },
+    /// A recovery has prepared this node, although the intact node `ahead` has a more recent log. Revert
+    /// the preparation, and plan again.
+    Revert { node: PathBuf, ahead: PathBuf },
+    /// The nodes and files do not share one history, for this reason. The operator must choose among them.
+    Choose(String),
+    /// This file is from before a restore, and the nodes have later writes. Plan again without it.
+    LeaveOut(PathBuf),
+    /// Repair these nodes in this order, and plan again. The `later` nodes will need a leader in any case.
+    Repair { members: Vec<Member>, later: Vec<Member> },
+    /// The `first` nodes elect a leader, and the `later` nodes then follow their own remedies.
+    Start { first: Vec<PathBuf>, later: Vec<Member> },
+    /// Only these summaries of damaged nodes were given. A salvage needs the files of those nodes here.
+    Gather(Vec<PathBuf>),
+    /// Recover the cluster from these nodes as they are, and give up the others.
+    KeepOnly(Vec<PathBuf>),
+    /// A backup has more than the nodes can save. Restore it, and plan again.
+    Restore { backup: PathBuf, node: Option<PathBuf>, last: LogIndex },
+    /// Recover the cluster from one node, which may have to be prepared first.
+    Recover(Box<Recovery>),
+    /// The newest store has no usable log. The `lost` entries after it are known to have existed.
+    FromStore { store: IntactStore, lost: Option<IndexRange> },
+    /// No node can start, and the given files make none of them usable. Only a further backup helps.
+    NeedsBackup,
+    /// This file has more than any other plan would keep.
+    NewerFile(Box<NewerFile>),
 }
 
 impl Plan {
     /// Whether it repairs only nodes that a recovery from an intact node would give up anyway.
     pub fn is_optional_for_recovery(&self, comparison: &Comparison) -> bool {
-        let (Plan::Repair { members, .. }, Ok((_, intact))) =
-            (self, comparison.survivor(None, &[]))
-        else {
-            return false;
-        };
+        let Plan::Repair { members, .. } = self else { return false };
+        let Ok((_, intact)) = comparison.survivor(None, &[]) else { return false };
         members.iter().all(|member| member.last_known(Term(0)) <= intact.last_index)
     }
 }
@@ -133,9 +151,9 @@ impl Plan {
 /// The assessed nodes.
 struct Cluster<'c> {
     members: Vec<Member>,
-    /// The comparison of those that stand for voters. `None` if no log can be opened.
+    /// The comparison of the nodes and files that stand for voters. `None` if no log can be opened.
     comparison: Option<&'c Comparison>,
-    /// The rows of all that was given, including the backups.
+    /// The views of all that was given, including the backups.
     given: &'c [NodeView],
     voters: usize,
     /// The summaries and backups that stand for usable voters on other machines.
@@ -147,130 +165,91 @@ struct Cluster<'c> {
 }
 
 impl Planner<'_> {
-    /// `None` if the comparison has all the steps, or if the operator must first choose among the nodes.
+    /// Applies the rules at the top of this module, and corrects the verdict of `comparison` where the plan
+    /// knows more. `None` if the comparison has all the steps, or if the operator must first choose among
+    /// the nodes.
     ///
     /// # Errors
     /// If the observer stops the job, or if a read has failed and no majority can start.
     pub fn plan(
         &self,
-        mut comparison: Option<&mut Comparison>,
+        comparison: Option<&mut Comparison>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
-        let is_sound = comparison.as_ref().is_some_and(|found| found.standing() == Standing::Sound);
         let without_backups = self.without_backups(comparison.as_deref(), observer)?;
-        let of_voters = without_backups.as_ref().map_or(comparison.as_deref(), Option::as_ref);
-        if let Some(prepared) =
-            self.nodes.iter().find_map(|path| self.prepared(path, of_voters, observer))
-        {
-            return Ok(Some(prepared));
+        let of_voters = match &without_backups {
+            Some(second) => second.as_ref(),
+            None => comparison.as_deref(),
+        };
+        for path in &self.nodes {
+            if let Some(prepared) = self.prepared(path, of_voters, observer) {
+                return Ok(Some(prepared));
+            }
         }
-        if let Some(why) = comparison.as_ref().and_then(|found| found.why_separate.clone()) {
-            return Ok(Some(Plan::Choose(why)));
+        if let Some(comparison) = &comparison {
+            if let Some(why) = &comparison.why_separate {
+                return Ok(Some(Plan::Choose(why.clone())));
+            }
+            if comparison.standing() == Standing::Sound
+                && self.voters.is_none()
+                && !self.nodes.iter().any(|path| self.waits_for_leader(path, observer))
+            {
+                return Ok(None);
+            }
         }
-        if is_sound
-            && self.voters.is_none()
-            && !self.nodes.iter().any(|path| self.waits_for_leader(path, observer))
-        {
-            return Ok(None);
-        }
+
         let mut cluster = self.assess_all(of_voters, views(comparison.as_deref()), observer)?;
         // Every plan but a repair counts whole nodes as voters, and may give up some of them.
         if cluster.is_sharded() {
-            return self.choose(cluster, observer);
+            return self.repair_start_or_recover(cluster, observer);
         }
-        if let Some(restart) = self.restart_of_application(&cluster) {
-            if restart.is_ok() {
-                let extents = self.extents(&cluster, None)?;
-                let newest = NewestState::of_intact(&extents);
-                if let Some(choice) =
-                    newest.and_then(|newest| newest.choice_of_history(&[], &extents))
-                {
-                    return Ok(Some(choice));
-                }
-                if self.can_keep_all_survivors(&cluster) {
-                    return Ok(None);
-                }
-            }
-            return Ok(restart.ok().map(|restart| {
-                Plan::Recover(Box::new(Recovery::of_restart(restart, &cluster, self)))
-            }));
+        match self.restart_of_application(&cluster) {
+            Some(Ok(restart)) => return self.plan_restart(restart, &cluster),
+            Some(Err(_)) => return Ok(None),
+            None => {}
         }
         if let Some(choice) = self.settle_history(&mut cluster, observer)? {
             // A file that could not be read may be the newest.
             self.failed_reads.check()?;
             return Ok(Some(choice));
         }
+
         let objection = self.objection_to_start(&cluster, observer)?;
-        cluster.are_voters_outdated = matches!(objection, Some(Objection::Outdated { .. }));
+        cluster.are_voters_outdated = matches!(objection, Some(Objection::Outdated(_)));
+        // The verdict needs these facts after the plan has consumed the cluster.
         let has_majority = cluster.has_majority();
-        let unexamined = self.unexamined_state(&cluster).filter(|_| has_majority);
+        let unexamined = self.unexamined_state(&cluster);
         let waiting = cluster.paths(Condition::Waiting);
+        let mut state_ahead = None;
         let plan = match objection {
             Some(Objection::Plan(plan)) => Some(plan),
-            Some(Objection::Outdated { node, last }) => {
-                let plan = self.choose(cluster, observer)?;
-                if let Some(comparison) = &mut comparison {
-                    majority::report_outdated_voters(comparison, &node, last);
-                }
-                plan
+            Some(Objection::Outdated(state)) => {
+                state_ahead = Some(state);
+                self.repair_start_or_recover(cluster, observer)?
             }
-            None => self.choose(cluster, observer)?,
+            None => self.repair_start_or_recover(cluster, observer)?,
         };
-        if !has_majority && let Some(comparison) = &mut comparison {
-            for path in waiting {
-                keep_out_of_election(comparison, &path.to_string_lossy());
-            }
+
+        let Some(comparison) = comparison else { return Ok(plan) };
+        if let Some(state) = state_ahead {
+            verdict::report_outdated_voters(comparison, &state);
         }
-        if let Some(comparison) = &mut comparison {
+        if has_majority {
             comparison.outcome.findings.extend(unexamined);
-        }
-        if has_majority
-            && let Some(comparison) = comparison
-            && let Some(Some(of_voters)) = &without_backups
-        {
-            count_as_voters(comparison, of_voters);
+            if let Some(Some(of_voters)) = &without_backups {
+                verdict::count_as_voters(comparison, of_voters);
+            }
+        } else {
+            for path in waiting {
+                verdict::keep_out_of_election(comparison, &path.to_string_lossy());
+            }
         }
         Ok(plan)
     }
 
-    /// Whether the comparison has a plan for several groups that empties no survivor. Otherwise a survivor may be
-    /// emptied, but only if the kept nodes have the most recent log of each of its groups.
-    fn can_keep_all_survivors(&self, cluster: &Cluster<'_>) -> bool {
-        let blank = cluster.members.iter().filter(|member| member.has_no_files());
-        let blank = Vec::from_iter(blank.map(|member| member.path.to_string_lossy().into_owned()));
-        let recovery =
-            cluster.comparison.and_then(|found| found.sharded_recovery(self.voters, &blank));
-        matches!(recovery, Some(Ok(_)))
-    }
-
-    /// `None` unless the nodes are an application's, have no majority, and are each either intact or empty.
-    fn restart_of_application(&self, cluster: &Cluster<'_>) -> Option<Result<Restart, NoRestart>> {
-        let comparison = cluster.comparison?;
-        let application = comparison.application.as_ref()?;
-        let is_blank = |view: &NodeView| {
-            cluster.members.iter().any(|member| member.path == *view.path && member.has_no_files())
-        };
-        let is_compared = |view: &NodeView| !comparison.is_missed(view) || is_blank(view);
-        let has_useful_backup = self.backups.iter().any(|backup| {
-            cluster.given.iter().any(|view| backup.path == *view.path && view.left_out.is_none())
-        });
-        let are_intact = cluster.given.iter().all(is_compared)
-            && comparison.obstacles.is_empty()
-            && cluster.members.iter().all(|member| member.has_no_files() || !member.starts_later());
-        if !are_intact
-            || has_useful_backup
-            || comparison.serious_conflict().is_some()
-            || comparison.refuse_separate_quorums().is_err()
-        {
-            return None;
-        }
-        let blank = cluster.members.iter().filter(|member| member.has_no_files()).count();
-        let restart = application.restart(self.voters, blank, &comparison.old_leaders);
-        (!matches!(restart, Err(NoRestart::CanElect | NoRestart::NoEntries))).then_some(restart)
-    }
-
     /// Compares again without the backups, if every voter was given in another way. A backup is then only a
-    /// base, and must not make a node look like a copy. The inner `None` means that no log can be opened.
+    /// base, and must not make a node look like a copy. The outer `None` means that the first comparison
+    /// stands, and the inner `None` that no log can be opened without the backups.
     fn without_backups(
         &self,
         comparison: Option<&Comparison>,
@@ -299,38 +278,31 @@ impl Planner<'_> {
         }
     }
 
+    /// Assesses each node, and finds out how many voters there are and which of them are on other machines.
     fn assess_all<'c>(
         &self,
         comparison: Option<&'c Comparison>,
         given: &'c [NodeView],
         observer: &mut dyn Observer,
     ) -> Result<Cluster<'c>, StoreError> {
-        let members = self.nodes.iter().map(|path| self.assess(path, comparison, observer));
-        let mut members = members.collect::<Result<Vec<_>, _>>()?;
+        let mut members = Vec::new();
+        for path in &self.nodes {
+            members.push(self.assess(path, comparison, observer)?);
+        }
         members.retain(|member| !member.is_archive() && member.condition != Condition::Removed);
         self.drop_copies(&mut members);
-        let verdict = comparison.and_then(|found| found.outcome.cluster.groups.first());
-        let salvaged = members.iter().filter_map(|member| member.assessment.repaired());
-        let in_salvage =
-            salvaged.map(|repaired| repaired.account.voters_max).max().filter(|count| *count > 0);
-        let voters = verdict.and_then(|verdict| verdict.voters).or(in_salvage);
-        let voters = voters
-            .and_then(|count| usize::try_from(count).ok())
-            .or(self.voters)
-            .unwrap_or(members.len() + self.summaries.len());
-        let is_remote =
-            |view: &&NodeView| can_vote(view) && !self.nodes.iter().any(|path| *path == *view.path);
-        let is_copy = |view: &NodeView| {
+        let voters = self.voter_count(comparison, &members);
+
+        let stands_for_remote_voter = |view: &&NodeView| {
             let backup = self.backups.iter().find(|backup| backup.path == *view.path);
-            backup.is_some_and(|backup| members.iter().any(|member| member.is_origin_of(backup)))
+            let is_copy = backup
+                .is_some_and(|backup| members.iter().any(|member| member.is_origin_of(backup)));
+            can_vote(view) && !self.is_node(&view.path) && !is_copy
         };
         // Once every voter has its directory here, a backup can only be an old copy of one of them.
-        let remote = views(comparison)
-            .iter()
-            .filter(is_remote)
-            .filter(|view| !is_copy(view))
-            .take(voters.saturating_sub(members.len()))
-            .collect();
+        let absent_voters = voters.saturating_sub(members.len());
+        let remote =
+            views(comparison).iter().filter(stands_for_remote_voter).take(absent_voters).collect();
         Ok(Cluster {
             members,
             comparison,
@@ -342,19 +314,45 @@ impl Planner<'_> {
         })
     }
 
+    /// The number of voters according to the comparison, or else to the salvaged logs, or else to the
+    /// operator. Without any of these, each given node and summary counts as a voter.
+    fn voter_count(&self, comparison: Option<&Comparison>, members: &[Member]) -> usize {
+        let verdict = comparison.and_then(|found| found.outcome.cluster.groups.first());
+        let salvaged = members.iter().filter_map(|member| member.assessment.repaired());
+        let in_salvage =
+            salvaged.map(|repaired| repaired.account.voters_max).max().filter(|count| *count > 0);
+        let recorded = verdict.and_then(|verdict| verdict.voters).or(in_salvage);
+        recorded
+            .and_then(|count| usize::try_from(count).ok())
+            .or(self.voters)
+            .unwrap_or(members.len() + self.summaries.len())
+    }
+
+    /// Whether `path` was given as a data directory or a log.
+    fn is_node(&self, path: &str) -> bool {
+        self.nodes.iter().any(|node| *node == *path)
+    }
+
+    /// The paths of the nodes and the backups.
+    fn nodes_and_backups(&self) -> impl Iterator<Item = &PathBuf> {
+        self.nodes.iter().chain(self.backups.iter().map(|backup| &backup.path))
+    }
+
     /// What was compared of the node or file at `path`.
     fn subject(&self, path: &Path) -> Option<Compared<'_>> {
         let (_, subject) = self.subjects.iter().find(|(name, _)| Path::new(name) == path)?;
         subject.ok()
     }
 
-    fn choose(
+    /// Rules 7 to 10.
+    fn repair_start_or_recover(
         &self,
         mut cluster: Cluster<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let has_majority = cluster.has_majority();
-        // Committed entries that are at risk come first.
+        // If committed entries are at risk, the comparison has a start order that saves them. That order
+        // comes before any repair.
         let has_safe_order =
             has_majority && cluster.comparison.is_some_and(|found| found.lost_commit().is_some());
         let is_due = |member: &mut Member| match member.condition {
@@ -362,23 +360,11 @@ impl Planner<'_> {
             Condition::RepairableForLeader => has_majority && !has_safe_order,
             _ => false,
         };
-        let mut repairs = Vec::from_iter(cluster.members.extract_if(.., is_due));
+        let repairs = Vec::from_iter(cluster.members.extract_if(.., is_due));
         if !repairs.is_empty() {
-            // A new log may begin only at its snapshot, and so drop entries that another repair needs.
-            repairs.sort_by_key(|member| {
-                let repaired = member.assessment.repaired();
-                repaired.map(|repaired| repaired.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
-            });
-            // Entries from bases may also make the other nodes repairable.
-            let is_final = !cluster.is_sharded()
-                && !repairs.iter().any(Member::uses_bases)
-                && cluster.ready().len() + repairs.len() >= cluster.majority();
-            cluster.members.retain(|member| is_final && member.condition == Condition::Lost);
             // The steps for a single node are those of `verify`.
             let has_bases = self.nodes.len() + self.backups.len() > 1;
-            return Ok(
-                has_bases.then_some(Plan::Repair { members: repairs, later: cluster.members })
-            );
+            return Ok(has_bases.then(|| cluster.plan_repairs(repairs)));
         }
         if cluster.needs_decision() {
             return Ok(None);
@@ -389,18 +375,10 @@ impl Planner<'_> {
             self.failed_reads.check()?;
             return Ok(plan);
         }
-        if !cluster.members.iter().any(Member::starts_later) {
-            return Ok(None);
-        }
-        let mut first = cluster.ready();
-        if let Some(comparison) = cluster.comparison {
-            first.retain(|path| !comparison.old_leaders.iter().any(|leader| *path == **leader));
-        }
-        cluster.members.retain(Member::starts_later);
-        Ok(Some(Plan::Start { first, later: cluster.members }))
+        Ok(cluster.plan_start())
     }
 
-    /// A recovery gives up all other data, so everything that was given is weighed first.
+    /// Rule 10. A recovery gives up all other data, so everything that was given is considered first.
     fn without_majority(
         &self,
         cluster: &Cluster<'_>,
@@ -417,24 +395,34 @@ impl Planner<'_> {
         if !has_damaged_member && files.is_empty() {
             return Ok(None);
         }
-        let store = &cluster.newest_store;
-        let extents = self.extents(cluster, store.as_ref())?;
+
+        let extents = self.extents(cluster, cluster.newest_store.as_ref())?;
         let mut plan = None;
         if has_damaged_member {
-            plan = self.recover(cluster, store.as_ref(), &extents, observer)?;
+            plan = self.recover(cluster, &extents, observer)?;
         }
+        if let Some(Plan::Choose(_)) = plan {
+            return Ok(plan);
+        }
+
+        // Without a plan, the comparison recovers the cluster from an intact node. The remaining checks
+        // apply to that node too.
         let kept = newer_file::kept_by(plan.as_ref(), cluster, &extents);
-        plan = self.with_newer_file(plan, cluster, store.as_ref(), &extents, observer);
+        let kept_log = kept.as_ref().map(|(_, log)| log);
+        plan = self.plan_for_newer_file(kept_log, cluster, &extents, observer).or(plan);
         if let Some((path, log)) = kept
             && !matches!(plan, Some(Plan::Choose(_)))
         {
             let states = self.intact_states(cluster.damaged().into_iter().chain(files), observer);
             plan = states::choice_of_history(&states, &path, &log, &extents).or(plan);
         }
-        let Some(Plan::Restore { backup, .. }) = &plan else { return Ok(plan) };
-        Ok(self.choice_after_rebuild(backup, &cluster.members, observer).or(plan))
+        if let Some(Plan::Restore { backup, .. }) = &plan {
+            plan = self.choice_after_rebuild(backup, &cluster.members, observer).or(plan);
+        }
+        Ok(plan)
     }
 
+    /// A damaged node's summary that does not show where its log ends.
     fn summary_without_log<'c>(&self, cluster: &Cluster<'c>) -> Option<&'c NodeView> {
         let damaged = self.damaged_summaries(cluster.comparison);
         views(cluster.comparison).iter().find(|view| {
@@ -445,7 +433,7 @@ impl Planner<'_> {
     /// The summaries of nodes that cannot start, but may have entries that the intact nodes lack.
     fn damaged_summaries(&self, comparison: Option<&Comparison>) -> Vec<PathBuf> {
         let is_damaged = |view: &NodeView| {
-            view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault)
+            hindrance(view) == Some(WhyNotKind::Fault)
                 || view.left_out.as_ref().is_some_and(|why| why.kind == LeftOutKind::Unreadable)
         };
         let mut damaged = self.summaries.clone();
@@ -457,6 +445,61 @@ impl Planner<'_> {
 }
 
 impl Cluster<'_> {
+    /// The plan for the `repairs`, which are no longer among the members.
+    fn plan_repairs(mut self, mut repairs: Vec<Member>) -> Plan {
+        // A new log may begin only at its snapshot, and so drop entries that another repair needs.
+        repairs.sort_by_key(|member| {
+            let repaired = member.assessment.repaired();
+            repaired.map(|repaired| repaired.repair.first_index.unwrap_or(LogIndex(u64::MAX)))
+        });
+        // The lost nodes are listed only if the next plan cannot save them. Entries from bases may also
+        // make the other nodes repairable.
+        let is_final = !self.is_sharded()
+            && !repairs.iter().any(Member::uses_bases)
+            && self.ready().len() + repairs.len() >= self.majority();
+        self.members.retain(|member| is_final && member.condition == Condition::Lost);
+        Plan::Repair { members: repairs, later: self.members }
+    }
+
+    /// The plan for a cluster with a majority. `None` if all nodes can start together.
+    fn plan_start(mut self) -> Option<Plan> {
+        let mut first = self.ready();
+        first.retain(|path| !self.is_old_leader(path));
+        self.members.retain(Member::starts_later);
+        if self.members.is_empty() {
+            return None;
+        }
+        Some(Plan::Start { first, later: self.members })
+    }
+
+    /// Whether the comparison shows that the node at `path` would resume as the leader without an election.
+    fn is_old_leader(&self, path: &Path) -> bool {
+        self.comparison
+            .is_some_and(|found| found.old_leaders.iter().any(|leader| *path == **leader))
+    }
+
+    /// The intact node from which the comparison alone would recover the cluster.
+    fn choice_of_comparison(&self) -> Option<&NodeView> {
+        let (_, view) = self.comparison?.survivor(None, &[]).ok()?;
+        Some(view)
+    }
+
+    /// The views of the node or file at `path`.
+    fn views_of(&self, path: &Path) -> impl Iterator<Item = &NodeView> {
+        self.given.iter().filter(move |view| *path == *view.path)
+    }
+
+    /// Whether the comparison has included the log at `path`.
+    fn is_compared(&self, path: &Path) -> bool {
+        self.views_of(path).any(|view| view.left_out.is_none())
+    }
+
+    /// The nodes whose directories have no log, and nothing that shows their server.
+    fn without_files(&self) -> Vec<PathBuf> {
+        let members = self.members.iter().filter(|member| member.has_no_files());
+        members.map(|member| member.path.clone()).collect()
+    }
+
     fn is_sharded(&self) -> bool {
         self.comparison.is_some_and(Comparison::is_sharded)
     }
@@ -466,6 +509,7 @@ impl Cluster<'_> {
         members.map(|member| member.path.clone()).collect()
     }
 
+    /// The nodes that cannot start before a repair or an election.
     fn damaged(&self) -> Vec<&PathBuf> {
         let members = self.members.iter().filter(|member| member.starts_later());
         members.map(|member| &member.path).collect()
@@ -482,6 +526,7 @@ impl Cluster<'_> {
         self.voters / 2 + 1
     }
 
+    /// Whether the ready voters can elect a leader, and may do so.
     fn has_majority(&self) -> bool {
         let can_elect = self.comparison.is_some_and(|found| found.can_elect() != Some(false));
         can_elect && !self.are_voters_outdated && self.ready().len() >= self.majority()
@@ -496,6 +541,7 @@ impl Cluster<'_> {
         let is_damaged = |path: &String| {
             self.members.iter().any(|member| member.path == **path && member.has_errors())
         };
+        // Damage to one of the nodes may explain a conflict, unless the logs have forked.
         let has_two_histories = comparison.serious_conflict().is_some_and(|conflict| {
             conflict.kind == ConflictKind::Forked
                 || !(is_damaged(&conflict.a.path) || is_damaged(&conflict.b.path))
@@ -514,62 +560,24 @@ fn views(comparison: Option<&Comparison>) -> &[NodeView] {
     comparison.map_or(&[], |found| &found.outcome.cluster.nodes)
 }
 
+/// Why the comparison does not let the node of `view` lead.
+fn hindrance(view: &NodeView) -> Option<WhyNotKind> {
+    view.why_not.as_ref().map(|why| why.kind)
+}
+
 /// A node that only lags, or has lost only its vote, still counts for a majority.
 fn can_vote(view: &NodeView) -> bool {
-    let hindrance = view.why_not.as_ref().map(|why| why.kind);
     view.left_out.is_none()
         && view.votes
-        && matches!(hindrance, None | Some(WhyNotKind::Incomplete | WhyNotKind::LostVote))
+        && matches!(hindrance(view), None | Some(WhyNotKind::Incomplete | WhyNotKind::LostVote))
+}
+
+/// The term and the index of the last entry in the log or the snapshot of `view`.
+fn end_of(view: &NodeView) -> Option<(Term, LogIndex)> {
+    let snapshot = view.snapshot.as_ref().map(|snapshot| (snapshot.term, snapshot.index));
+    view.last_term.zip(view.last_index).max(snapshot)
 }
 
 fn is_of_other_cluster(view: &NodeView) -> bool {
     view.left_out.as_ref().is_some_and(|why| why.kind == LeftOutKind::OtherCluster)
-}
-
-/// Counts the nodes that look like copies only beside a backup, as the plan does. The verdict would otherwise
-/// say that the nodes which the plan starts cannot elect a leader.
-fn count_as_voters(comparison: &mut Comparison, of_voters: &Comparison) {
-    let cluster = &mut comparison.outcome.cluster;
-    let [verdict] = cluster.groups.as_mut_slice() else { return };
-    if verdict.conflict.is_some() {
-        return;
-    }
-    for view in &mut cluster.nodes {
-        if view.why_not.as_ref().is_none_or(|why| why.kind != WhyNotKind::UnknownMember) {
-            continue;
-        }
-        let voters = &of_voters.outcome.cluster.nodes;
-        let Some(voter) = voters.iter().find(|voter| voter.path == view.path) else { continue };
-        // A backup may have entries that this node lacks.
-        if voter.may_lead == Some(true) && verdict.most_complete.contains(&view.path) {
-            view.votes = voter.votes;
-            view.may_lead = voter.may_lead;
-            view.why_not = None;
-            verdict.may_lead.push(view.path.clone());
-        }
-    }
-}
-
-/// Adds what only the journal of the node at `path` shows: the others need its vote, but must not get it.
-fn keep_out_of_election(comparison: &mut Comparison, path: &str) {
-    let cluster = &mut comparison.outcome.cluster;
-    let last = cluster.nodes.iter().filter_map(|view| view.last_index).max().unwrap_or_default();
-    for verdict in &mut cluster.groups {
-        verdict.may_lead.clear();
-    }
-    for view in &mut cluster.nodes {
-        view.may_lead = view.may_lead.and(Some(false));
-        if view.path == path {
-            let reason = "since its repair, it must wait for a leader".to_owned();
-            view.why_not = Some(WhyNot { kind: WhyNotKind::Fault, reason });
-        }
-    }
-    let found = format!(
-        "{path} may have lost what it had acknowledged, and the other given voters cannot elect a leader \
-         without it: starting these nodes loses any write after entry {last}"
-    );
-    comparison
-        .outcome
-        .findings
-        .extend([Finding::note(Code::UNCHECKED, found).as_severity(Severity::Warning)]);
 }

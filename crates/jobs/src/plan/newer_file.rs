@@ -8,7 +8,7 @@ use crate::keys::{self, Selection};
 use crate::model::LogIndex;
 use crate::node::StateEnd;
 use crate::plan::extent::{AppliedWrites, Extent, Extents};
-use crate::plan::{Cluster, IntactStore, Plan, Planner, is_of_other_cluster};
+use crate::plan::{Cluster, Plan, Planner, is_of_other_cluster};
 use crate::rewind::input::Input;
 use crate::store::Level;
 
@@ -55,36 +55,32 @@ pub(super) fn kept_by(
         }
         _ => {}
     }
-    let chosen = cluster.comparison.and_then(|found| found.survivor(None, &[]).ok());
-    let is_chosen = |path: &Path| chosen.is_some_and(|(_, view)| *path == *view.path);
+    let chosen = cluster.choice_of_comparison();
+    let is_chosen = |path: &Path| chosen.is_some_and(|view| *path == *view.path);
     let (path, log) = intact.into_iter().max_by_key(|(path, log)| (is_chosen(path), log.end))?;
     Some((path.to_owned(), log.clone()))
 }
 
 impl Planner<'_> {
-    /// Replaces `plan` if a given file has writes that it would not keep. `store` is the newest one of the nodes.
-    pub(super) fn with_newer_file(
+    /// The plan if a given file has writes that neither the `kept` log nor the newest store has.
+    pub(super) fn plan_for_newer_file(
         &self,
-        plan: Option<Plan>,
+        kept: Option<&Extent>,
         cluster: &Cluster<'_>,
-        store: Option<&IntactStore>,
         extents: &Extents<'_>,
         observer: &mut dyn Observer,
     ) -> Option<Plan> {
-        if let Some(Plan::Choose(_)) = plan {
-            return plan;
-        }
-        let kept = kept_by(plan.as_ref(), cluster, extents);
+        let store = cluster.newest_store.as_ref();
         let given = self.given_files(cluster).into_iter();
         let mut files = Vec::from_iter(given.filter_map(|path| self.examine_file(path, observer)));
         let is_kept = |file: &NewerFile| {
             // The plan has already considered the newest store.
             let is_in_store = store.is_some_and(|store| store.end.recency() >= file.end.recency());
             let writes = AppliedWrites::of(file.end, extents.all());
-            is_in_store || kept.as_ref().is_some_and(|(_, log)| writes.are_in(log))
+            is_in_store || kept.is_some_and(|log| writes.are_in(log))
         };
         files.sort_by_key(|file| file.end.recency());
-        let Some(position) = files.iter().rposition(|file| !is_kept(file)) else { return plan };
+        let position = files.iter().rposition(|file| !is_kept(file))?;
         let mut newest = files.remove(position);
         if let Some(choice) = self.choice_after_rebuild(&newest.path, &cluster.members, observer) {
             return Some(choice);
@@ -98,11 +94,8 @@ impl Planner<'_> {
     /// The backups and saved snapshots, without those of another cluster.
     pub(super) fn given_files(&self, cluster: &Cluster<'_>) -> Vec<&PathBuf> {
         let is_member = |path: &Path| cluster.members.iter().any(|member| member.path == path);
-        let is_foreign = |path: &Path| {
-            cluster.given.iter().any(|view| *path == *view.path && is_of_other_cluster(view))
-        };
-        let given = self.nodes.iter().chain(self.backups.iter().map(|backup| &backup.path));
-        given.filter(|path| !is_member(path) && !is_foreign(path)).collect()
+        let is_foreign = |path: &Path| cluster.views_of(path).any(is_of_other_cluster);
+        self.nodes_and_backups().filter(|path| !is_member(path) && !is_foreign(path)).collect()
     }
 
     pub(super) fn open_intact_state(
@@ -117,6 +110,7 @@ impl Planner<'_> {
         keys::open_intact_state(&request, self.fs, self.clock, path, observer)
     }
 
+    /// `None` unless `path` is a saved snapshot, a packed node or a damaged backup, and has an intact state.
     fn examine_file(&self, path: &Path, observer: &mut dyn Observer) -> Option<NewerFile> {
         let check = &self.request.check;
         let report = check.run(self.fs, self.clock, path, observer);

@@ -24,8 +24,8 @@ impl NewestState {
             .iter()
             .filter_map(|survivor| Some((&survivor.member.path, survivor.extent.state?)));
         // Not `StateEnd::recency`: the history is settled by now, and the snapshot of a log has no revision.
-        let (node, end) =
-            of_survivors.chain(of_store).max_by_key(|(_, end)| (end.index, end.term))?;
+        let states = of_survivors.chain(of_store);
+        let (node, end) = states.max_by_key(|(_, end)| (end.index, end.term))?;
         let logs = survivors.iter().map(|survivor| &survivor.extent).chain(extents.all());
         Some(NewestState { node: node.clone(), writes: AppliedWrites::of(end, logs) })
     }
@@ -37,7 +37,7 @@ impl NewestState {
         Some(NewestState { node: node.to_owned(), writes: AppliedWrites::of(end, extents.all()) })
     }
 
-    /// The plan if the most recent log has gone on without its writes.
+    /// The plan if the most recent log has continued without the writes of this state.
     pub fn choice_of_history(
         &self,
         survivors: &[Survivor<'_>],

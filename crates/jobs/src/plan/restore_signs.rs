@@ -114,7 +114,7 @@ impl Planner<'_> {
         cluster: &Cluster<'_>,
         stores: &[&'c IntactStore],
     ) -> Signs<'c> {
-        let view = cluster.given.iter().find(|view| *path == *view.path);
+        let view = cluster.views_of(path).next();
         let store = stores.iter().find(|store| store.node == *path);
         let subject = self.subject(path);
         let summarized_state = subject.and_then(|subject| subject.summarized_state());

@@ -38,14 +38,15 @@ fn choice_after_rollback(stores: &[(&Path, SavedStore)]) -> Result<Option<Plan>,
 }
 
 impl Planner<'_> {
-    /// The plan if the stores do not have one history. Otherwise notes the newest one in `cluster`.
+    /// The plan if the stores do not have one history. Also records the newest store in `cluster`.
     pub(super) fn settle_history(
         &self,
         cluster: &mut Cluster<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let files = self.given_files(cluster);
-        if cluster.damaged().is_empty() && files.is_empty() || cluster.needs_decision() {
+        let has_only_intact_nodes = cluster.damaged().is_empty() && files.is_empty();
+        if has_only_intact_nodes || cluster.needs_decision() {
             return Ok(None);
         }
         let mut stores = Vec::from_iter(

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use crate::assess::{self, Trial};
 use crate::event::Observer;
 use crate::model::{LogIndex, Term};
-use crate::node::StateEnd;
-use crate::node::Terms;
 use crate::node::application::is_embedded;
+use crate::node::{StateEnd, Terms};
 use crate::plan::extent::Extent;
 use crate::plan::{Member, Planner};
 use crate::repair;
@@ -40,7 +39,7 @@ pub struct IntactStore {
     pub node: PathBuf,
     pub(super) path: PathBuf,
     pub(super) end: StateEnd,
-    /// In sentences.
+    /// How those tools make the cluster, in sentences.
     pub steps: Vec<String>,
 }
 
@@ -51,6 +50,7 @@ impl IntactStore {
     }
 }
 
+/// How the kept node is prepared for the recovery.
 pub(super) enum Way {
     /// Its log stays as it is, and so do the members.
     Unchanged,
@@ -118,7 +118,7 @@ impl Member {
 }
 
 impl Planner<'_> {
-    /// Shows the `members` with their salvaged logs. A node can supply its snapshot to another one only if
+    /// A file system that shows the `members` with their salvaged logs. A node can supply its snapshot to another node only if
     /// its own log opens, so all are salvaged before any is rebuilt.
     pub(super) fn with_salvaged_logs(
         &self,
@@ -134,6 +134,8 @@ impl Planner<'_> {
         Arc::new(shown)
     }
 
+    /// Every way in which the cluster can be recovered from one of the `members`. An application's node is
+    /// kept unchanged or with its salvaged log. A server's node is rebuilt.
     pub(super) fn survivors<'m>(
         &self,
         members: &'m [Member],
@@ -153,37 +155,49 @@ impl Planner<'_> {
                     }
                 }
             }
-            let Some(server) = server else { continue };
-            let mut sources = vec![salvaged];
-            // A salvage may stop at a hole that a state covers.
-            if member
-                .description()
-                .is_some_and(|found| !repair::may_misread_near_damage(found.format))
-            {
-                sources.push(self.fs);
+            if let Some(server) = server {
+                survivors.extend(self.rebuilds(
+                    member,
+                    server,
+                    salvaged,
+                    newest_store,
+                    observer,
+                )?);
             }
-            let mut rebuilt = Vec::new();
-            for fs in &sources {
-                rebuilt.extend(self.rebuilt(member, server, fs, None, observer)?);
-            }
-            // A node supplies its store to others only with a log that reaches it, so it is tried alone too.
-            let reached = rebuilt.iter().map(|survivor| survivor.extent.last()).max();
-            if let Some(store) = newest_store.filter(|store| store.node != member.path)
-                && member.last_known(Term(0)) > reached.max(Some(store.last()))
-            {
-                for fs in &sources {
-                    rebuilt.extend(self.rebuilt(
-                        member,
-                        server,
-                        fs,
-                        Some(&store.path),
-                        observer,
-                    )?);
-                }
-            }
-            survivors.append(&mut rebuilt);
         }
         Ok(survivors)
+    }
+
+    /// The ways to rebuild `member`: from its salvaged log, from its log as it is, and with the newest store.
+    fn rebuilds<'m>(
+        &self,
+        member: &'m Member,
+        server: Owner,
+        salvaged: &Arc<dyn Fs>,
+        newest_store: Option<&IntactStore>,
+        observer: &mut dyn Observer,
+    ) -> Result<Vec<Survivor<'m>>, StoreError> {
+        let mut sources = vec![salvaged];
+        // A salvage may stop at a hole that a state covers.
+        if member.description().is_some_and(|found| !repair::may_misread_near_damage(found.format))
+        {
+            sources.push(self.fs);
+        }
+        let mut rebuilt = Vec::new();
+        for fs in &sources {
+            rebuilt.extend(self.rebuilt(member, server, fs, None, observer)?);
+        }
+        // A node supplies its store to others only with a log that reaches it, so the store is also tried alone.
+        let reached = rebuilt.iter().map(|survivor| survivor.extent.last()).max();
+        if let Some(store) = newest_store
+            && store.node != member.path
+            && member.last_known(Term(0)) > reached.max(Some(store.last()))
+        {
+            for fs in &sources {
+                rebuilt.extend(self.rebuilt(member, server, fs, Some(&store.path), observer)?);
+            }
+        }
+        Ok(rebuilt)
     }
 
     /// The extent of `member` in `fs`, if its `report` shows a single log without errors.
@@ -197,9 +211,10 @@ impl Planner<'_> {
         let Some([log]) = report.node.as_ref().map(|node| node.logs.as_slice()) else {
             return Ok(None);
         };
-        let Some(end) = log.recency().filter(|_| report.findings.errors() == 0) else {
+        if report.findings.errors() > 0 {
             return Ok(None);
-        };
+        }
+        let Some(end) = log.recency() else { return Ok(None) };
         let Some(opened) = self.open_log(fs, &member.path, observer)? else { return Ok(None) };
         let states = [log.state.snapshot_id(), log.state.compacted].into_iter().flatten();
         let newest = states.max_by_key(|id| id.index);
@@ -272,6 +287,7 @@ impl Planner<'_> {
         None
     }
 
+    /// What a rebuild of `member` from `sources` keeps, according to a dry run. `None` if it is refused or fails.
     fn rebuilt<'m>(
         &self,
         member: &'m Member,
