@@ -1,12 +1,20 @@
-//! Collects the rows of a file that may be records.
+//! Collects the rows of a file that may be records, and says what their names suggest.
+//!
+//! 1. Every row of a small table may be a record. So may every row of a table that is named for a
+//!    record of each group.
+//! 2. In another table, a row needs a key that names a record of Raft, or one of the highest numbers.
+//! 3. A very large table is searched only if no smaller table has a vote, or if it has a record for
+//!    each group.
+//!
+//! The number and the size of the collected rows are limited, so the result may be incomplete.
 
 use std::ops::ControlFlow;
 
+use super::parts::named_leaves;
 use crate::api::StoreError;
 use crate::codec::raft_protobuf::is_evident_hard_state;
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::field::Value;
-use crate::formats::redb::described::find::parts::named_leaves;
 use crate::formats::redb::described::key::{GROUP, literal, literal_members};
 use crate::formats::redb::described::layout::place_words;
 use crate::formats::redb::described::rows::visit_rows;
@@ -16,9 +24,9 @@ use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::{Topic, Words, is_exact, may_name_record, topic};
 use raftlog_model::GroupId;
 
-/// Every row of a table with no more rows may be a record. In a larger one it needs a telling name.
+/// Every row of a table with no more rows may be a record. In a larger table, its key has to say so.
 pub const SMALL_TABLE_ROWS: u64 = 64;
-/// A table with more rows and no telling name holds data.
+/// A table with more rows and no name for records holds data.
 pub const RECORD_TABLE_ROWS: u64 = 8;
 /// The keys of a larger table are only searched if no smaller one has a vote.
 const SEARCHED_ROWS_MAX: u64 = 20_000;
@@ -30,19 +38,24 @@ pub const VALUE_BYTES_MAX: usize = 64 << 10;
 const KEPT_BYTES_MAX: usize = 16 << 20;
 const HEAD_BYTES: usize = 64;
 
+/// The table and the key of a record, as a layout spells them.
+pub type Place = (String, String);
+
 /// A row that may be a record.
 #[derive(Clone)]
-pub struct Small<'t> {
+pub struct RecordRow<'t> {
     pub table: &'t Table,
     pub key: Vec<u8>,
     /// The key as a pattern, member by member.
     members: Vec<String>,
+    /// The type of the value.
     pub of: Type,
     /// The value, or its beginning if it `is_cut`.
     pub value: Vec<u8>,
     pub is_cut: bool,
-    /// What the key speaks of, or else the table.
+    /// The kind of record that `name` refers to.
     pub topic: Option<Topic>,
+    /// The key as text, or the name of the table if that says more. Empty for a number as key.
     pub name: String,
     /// Whether the table has a name for Raft's state.
     pub is_in_record_table: bool,
@@ -52,31 +65,40 @@ pub struct Small<'t> {
     pub is_reserved: bool,
 }
 
-impl<'t> Small<'t> {
+impl<'t> RecordRow<'t> {
     fn new(
         table: &'t Table,
-        (key_type, of): &(Type, Type),
+        key_type: &Type,
+        of: &Type,
         key: &[u8],
         stored: &[u8],
-    ) -> Option<Small<'t>> {
+    ) -> Option<RecordRow<'t>> {
         let has_words = !matches!(key_type, Type::Unsigned(_) | Type::Signed(_));
-        let name =
+        let mut name =
             if has_words { String::from_utf8_lossy(key).into_owned() } else { String::new() };
-        let (in_key, in_table) = (Words::of(name.as_bytes()), Words::of(table.name.as_bytes()));
-        let (of_key, of_table) = (in_key.topic(), in_table.topic());
-        let (topic, words, name) = match (of_key, of_table) {
-            (_, Some(Topic::Snapshot)) | (None | Some(Topic::State), Some(_))
-                if of_table != Some(Topic::State) || of_key.is_some() =>
-            {
-                (of_table, &in_table, table.name.clone())
-            }
-            _ => (of_key, &in_key, name),
+        let mut words = Words::of(name.as_bytes());
+        let mut topic = words.topic();
+        let table_words = Words::of(table.name.as_bytes());
+        let table_topic = table_words.topic();
+        let is_record_table = table_words.says_raft()
+            || table_topic.is_some_and(|topic| topic == Topic::State || topic.is_term_or_vote());
+        // The name of the table replaces a key that says less. A table for snapshots holds nothing else.
+        let is_named_by_table = match table_topic {
+            None => false,
+            Some(Topic::Snapshot) => true,
+            Some(Topic::State) => topic == Some(Topic::State),
+            Some(_) => matches!(topic, None | Some(Topic::State)),
         };
+        if is_named_by_table {
+            name = table.name.clone();
+            words = table_words;
+            topic = table_topic;
+        }
         let is_reserved = is_reserved(key_type, key);
         let topic = if is_reserved { Some(Topic::State) } else { topic };
         let value = stored.get(of.content(stored)?)?;
         let is_cut = value.len() > VALUE_BYTES_MAX;
-        Some(Small {
+        Some(RecordRow {
             table,
             key: key.to_vec(),
             members: literal_members(key_type, key)?,
@@ -86,16 +108,17 @@ impl<'t> Small<'t> {
             topic,
             is_of_raft: topic.is_some() && words.is_of_raft(),
             name,
-            is_in_record_table: of_table
-                .is_some_and(|it| it == Topic::State || it.is_term_or_vote())
-                || in_table.says_raft()
-                || is_reserved,
+            is_in_record_table: is_record_table || is_reserved,
             is_reserved,
         })
     }
 
-    pub fn key_pattern(&self) -> String {
+    fn key_pattern(&self) -> String {
         self.members.join(",")
+    }
+
+    pub fn place(&self) -> Place {
+        (self.table.name.clone(), self.key_pattern())
     }
 
     pub fn words(&self) -> String {
@@ -104,9 +127,9 @@ impl<'t> Small<'t> {
 
     /// The table and the key of this row with `{group}` for the name of `group`. `None` if the row is
     /// of another group, or of none.
-    pub fn place_in(&self, group: &GroupId) -> Option<(String, String)> {
+    pub fn place_in(&self, group: &GroupId) -> Option<Place> {
         let Some(name) = group.name() else {
-            return Some((self.table.name.clone(), self.key_pattern()));
+            return Some(self.place());
         };
         if let Some(table) = with_group(&self.table.name, name) {
             return Some((table, self.key_pattern()));
@@ -121,11 +144,13 @@ impl<'t> Small<'t> {
             Some(member.replacen(&bytes, &format!("{{group:{form}}}"), 1))
         };
         let mut members = self.members.clone();
-        members.iter_mut().find_map(|member| {
-            *member = in_bytes(member).or_else(|| with_group(member, name))?;
-            Some(())
-        })?;
-        Some((self.table.name.clone(), members.join(",")))
+        for member in &mut members {
+            if let Some(pattern) = in_bytes(member).or_else(|| with_group(member, name)) {
+                *member = pattern;
+                return Some((self.table.name.clone(), members.join(",")));
+            }
+        }
+        None
     }
 
     /// The group in the key of a record, as in `(7, "vote")` or `7/vote`.
@@ -151,15 +176,22 @@ impl<'t> Small<'t> {
         self.name.is_empty() && self.table.definition.rows > 2
     }
 
+    /// Whether the row is named for a node, so that it may be the id of this node and not a vote.
+    pub fn is_own_id(&self) -> bool {
+        Words::of(self.name.as_bytes()).says_node()
+    }
+
     pub fn is_hard_state_of_raft_rs(&self) -> bool {
         self.topic == Some(Topic::HardState) && is_evident_hard_state(&self.value)
     }
 
     /// Whether the row is in a table that has a vote for each of several numbered groups.
     pub fn is_one_of_many_votes(&self) -> bool {
-        let has_numbers = matches!(TableTypes::of(self.table).key.parsed(), Type::Unsigned(_));
         let is_vote = matches!(self.topic, Some(Topic::HardState | Topic::Vote));
-        is_vote && has_numbers && self.table.definition.rows > 1 && self.is_named_for_vote()
+        is_vote
+            && has_number_keys(self.table)
+            && self.table.definition.rows > 1
+            && self.is_named_for_vote()
     }
 
     /// Whether the value says "nothing yet".
@@ -235,6 +267,10 @@ impl<'t> Small<'t> {
     }
 }
 
+fn has_number_keys(table: &Table) -> bool {
+    matches!(TableTypes::of(table).key.parsed(), Type::Unsigned(_))
+}
+
 fn is_reserved(of: &Type, key: &[u8]) -> bool {
     matches!((of, key), (Type::Unsigned(8), [_, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]))
 }
@@ -264,17 +300,17 @@ pub fn empty_purge_tables<'t>(
     })
 }
 
-/// The rows that may be records, in the order of the file.
-pub fn gather<'t>(pages: &Pages, tables: &'t [Table]) -> Result<Vec<Small<'t>>, StoreError> {
+/// The rows that may be records, in the order of the file. Those of very large tables come last.
+pub fn gather<'t>(pages: &Pages, tables: &'t [Table]) -> Result<Vec<RecordRow<'t>>, StoreError> {
     let mut gatherer =
         Gatherer { pages, buffer: PageBuffer::default(), rows: Vec::new(), bytes: 0 };
     let plain = tables.iter().filter(|table| !table.definition.is_multimap);
     let (short, long): (Vec<_>, Vec<_>) =
-        plain.partition(|it| it.definition.rows <= SEARCHED_ROWS_MAX);
+        plain.partition(|table| table.definition.rows <= SEARCHED_ROWS_MAX);
     for table in short {
         gatherer.add(table)?;
     }
-    let is_vote = |row: &Small<'_>| row.is_named_for_vote() && row.topic != Some(Topic::Term);
+    let is_vote = |row: &RecordRow<'_>| row.is_named_for_vote() && row.topic != Some(Topic::Term);
     let has_vote = gatherer.rows.iter().any(is_vote);
     for table in long {
         if !has_vote || is_for_each_group(table) {
@@ -287,7 +323,7 @@ pub fn gather<'t>(pages: &Pages, tables: &'t [Table]) -> Result<Vec<Small<'t>>, 
 /// Whether a table that is not small may have a record for each of many groups.
 fn is_for_each_group(table: &Table) -> bool {
     let words = Words::of(table.name.as_bytes());
-    let has_numbers = matches!(TableTypes::of(table).key.parsed(), Type::Unsigned(_));
+    let has_numbers = has_number_keys(table);
     match words.topic() {
         Some(Topic::State) => {
             has_numbers && words.has(&["meta", "metadata", "state"]) && !words.says_log()
@@ -301,48 +337,56 @@ struct Gatherer<'p, 't> {
     pages: &'p Pages,
     /// Its clones share a limit on how much is read.
     buffer: PageBuffer,
-    rows: Vec<Small<'t>>,
+    rows: Vec<RecordRow<'t>>,
     bytes: usize,
 }
 
 impl<'t> Gatherer<'_, 't> {
     fn add(&mut self, table: &'t Table) -> Result<(), StoreError> {
         let types = TableTypes::of(table);
-        let types = (types.key.parsed(), types.value.parsed());
+        let key_type = types.key.parsed();
+        let value_type = types.value.parsed();
         let takes_all = table.definition.rows <= SMALL_TABLE_ROWS || is_for_each_group(table);
-        let (walk, before) = (table.walk(self.pages, CONF_PAGE_NAME), self.rows.len());
-        if !takes_all && matches!(types.0, Type::Unsigned(_) | Type::Signed(_)) {
-            let walk = walk.with_buffer(self.buffer.clone()).backwards();
-            let last_page = visit_rows(walk, |leaf, row| {
-                if is_reserved(&types.0, leaf.key(row)) {
-                    self.rows.extend(Small::new(table, &types, leaf.key(row), &leaf.value(row)));
+        let walk = table.walk(self.pages, CONF_PAGE_NAME).with_buffer(self.buffer.clone());
+        if !takes_all && matches!(key_type, Type::Unsigned(_) | Type::Signed(_)) {
+            // A number names no record unless it is reserved, and the highest keys are in the last page.
+            visit_rows(walk.backwards(), |leaf, row| {
+                if is_reserved(&key_type, leaf.key(row)) {
+                    self.rows.extend(RecordRow::new(
+                        table,
+                        &key_type,
+                        &value_type,
+                        leaf.key(row),
+                        &leaf.value(row),
+                    ));
                 }
                 if row + 1 < leaf.row_count() {
                     ControlFlow::Continue(())
                 } else {
                     ControlFlow::Break(())
                 }
-            });
-            return last_page.map(drop);
+            })?;
+            return Ok(());
         }
-        visit_rows(walk.with_buffer(self.buffer.clone()), |leaf, row| {
+        let rows_max = ROWS_MAX.min(self.rows.len() + TABLE_ROWS_MAX);
+        visit_rows(walk, |leaf, row| {
             let key = leaf.key(row);
-            if takes_all || may_name_record(key) {
-                let small = Small::new(table, &types, key, &leaf.value(row));
-                let is_telling =
-                    |it: &Small<'_>| it.topic.is_some() && (it.is_in_record_table || it.is_of_raft);
+            if (takes_all || may_name_record(key))
+                && let Some(record) =
+                    RecordRow::new(table, &key_type, &value_type, key, &leaf.value(row))
+            {
+                let names_record =
+                    record.topic.is_some() && (record.is_in_record_table || record.is_of_raft);
                 // Once memory is short, only a vote is still worth keeping.
                 let has_room = self.bytes < KEPT_BYTES_MAX && self.rows.len() < ROWS_MAX / 2;
-                let small = small.filter(|it| {
-                    (takes_all || is_telling(it)) && (has_room || it.is_named_for_vote())
-                });
-                self.bytes += small.as_ref().map_or(0, |it| it.key.len() + it.value.len());
-                self.rows.extend(small);
+                if (takes_all || names_record) && (has_room || record.is_named_for_vote()) {
+                    self.bytes += record.key.len() + record.value.len();
+                    self.rows.push(record);
+                }
             }
-            let is_full = self.rows.len() >= ROWS_MAX.min(before + TABLE_ROWS_MAX)
-                || self.bytes > 2 * KEPT_BYTES_MAX;
+            let is_full = self.rows.len() >= rows_max || self.bytes > 2 * KEPT_BYTES_MAX;
             if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        })
-        .map(drop)
+        })?;
+        Ok(())
     }
 }

@@ -1,9 +1,18 @@
-//! Lists the tables whose keys may be the indexes of a log, each with the pattern of these keys.
+//! Lists the candidates: the tables whose keys may be the indexes of a log, each with a pattern of keys.
+//!
+//! 1. Each key is split into a prefix and an index in every possible way. The keys with the same prefix
+//!    and the same form of index are a [`Run`]. A run counts if its indexes are mostly consecutive.
+//! 2. The longest runs of a table are candidates. If their prefixes may be groups, a pattern with
+//!    `{group}` is a candidate too.
+//! 3. An empty table is a candidate with the usual pattern for its type of key. So is a table that has
+//!    a vote and no run.
+//! 4. Tables that are named as logs, and whose names differ in one part only, are also a candidate
+//!    together.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use super::gather::Small;
+use super::gather::RecordRow;
 use crate::api::{Names, StoreError};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::field::Number;
@@ -30,7 +39,7 @@ pub struct Candidate {
     /// The name of the table, or the pattern of several.
     pub table: String,
     pub key: String,
-    /// Whether no key shows the pattern.
+    /// Whether the pattern is only assumed, because neither a key nor the type of the keys shows it.
     pub is_guess: bool,
 }
 
@@ -39,8 +48,8 @@ impl Candidate {
         self.table.contains(GROUP) || self.key.contains("{group")
     }
 
-    /// Whether `row` is no entry even if its key fits. In an empty log, a name of eight letters does.
-    pub fn excludes(&self, row: &Small<'_>) -> bool {
+    /// Whether `row` is not an entry even if its key fits. A name of eight letters fits a guessed pattern.
+    pub fn excludes(&self, row: &RecordRow<'_>) -> bool {
         row.is_reserved || self.is_guess && row.key.len() == size_of::<u64>()
     }
 
@@ -48,7 +57,10 @@ impl Candidate {
     pub fn names(&self) -> (bool, bool) {
         let literal = self.key.split(['{', '}']).step_by(2).collect::<Vec<_>>().join(" ");
         let words = Words::of(format!("{} {literal}", self.table).as_bytes());
-        (words.says_log() && words.topic().is_none_or(|it| it == Topic::State), words.says_raft())
+        (
+            words.says_log() && words.topic().is_none_or(|topic| topic == Topic::State),
+            words.says_raft(),
+        )
     }
 }
 
@@ -64,10 +76,16 @@ struct Run {
 }
 
 impl Run {
+    fn new(index: u128) -> Run {
+        Run { keys: 1, neighbours: 0, previous: index, lowest: index, highest: index }
+    }
+
     fn add(&mut self, index: u128) {
         self.neighbours += u64::from(index.abs_diff(self.previous) == 1);
-        (self.keys, self.previous) = (self.keys + 1, index);
-        (self.lowest, self.highest) = (self.lowest.min(index), self.highest.max(index));
+        self.keys += 1;
+        self.previous = index;
+        self.lowest = self.lowest.min(index);
+        self.highest = self.highest.max(index);
     }
 
     fn is_consecutive(self) -> bool {
@@ -80,38 +98,48 @@ type Split = (Vec<u8>, String);
 
 /// Every way in which `key` may end in an index.
 fn splits(key: &[u8], of: &Type) -> Vec<(Split, u128)> {
+    use Number::{Big, Little};
     let mut found = Vec::new();
+    if let Type::Unsigned(_) | Type::Signed(_) | Type::Tuple(_) = of {
+        let mut members = literal_members(of, key).unwrap_or_default();
+        if let Some(last) = members.pop()
+            && let Ok(index) = last.parse()
+        {
+            let before: String = members.iter().map(|member| format!("{member},")).collect();
+            found.push(((before.into_bytes(), "{index}".to_owned()), index));
+        }
+        return found;
+    }
+    let key = of.content(key).and_then(|content| key.get(content)).unwrap_or_default();
     let digits = key.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
     let (before, number) = key.split_at(key.len() - digits);
-    if let Some((index, _)) = Number::Decimal
-        .read(number)
-        .filter(|_| !matches!(of, Type::Unknown(_)) && before.last() != Some(&0))
-    {
+    // After a zero byte, the digits are more likely the end of a binary number.
+    let may_be_text = !matches!(of, Type::Unknown(_)) && before.last() != Some(&0);
+    if may_be_text && let Some((index, _)) = Number::Decimal.read(number) {
         let is_padded = digits > 1 && number.first() == Some(&b'0');
-        found.push((
-            (
-                before.to_vec(),
-                if is_padded { format!("{{index:0{digits}}}") } else { "{index}".to_owned() },
-            ),
-            index,
-        ));
+        let form = if is_padded { format!("{{index:0{digits}}}") } else { "{index}".to_owned() };
+        found.push(((before.to_vec(), form), index));
     }
-    let fixed = [Number::Big(8), Number::Little(8), Number::Big(4), Number::Little(4)];
-    let varints =
-        [Number::Varint, Number::Bincode].into_iter().filter(|_| matches!(of, Type::Unknown(None)));
-    for form in fixed.into_iter().chain(varints).filter(|_| *of != Type::Text) {
-        let Some((before, number)) =
-            key.split_at_checked(key.len().wrapping_sub(form.width().unwrap_or(key.len())))
-        else {
-            continue;
-        };
-        let is_word = number.len() > 1 && number.iter().all(u8::is_ascii_graphic);
-        let index = form.read(number).filter(|(_, len)| *len == number.len() && !is_word);
-        found.extend(
-            index.map(|(index, _)| ((before.to_vec(), format!("{{index:{form}}}")), index)),
-        );
+    let forms: &[Number] = match of {
+        Type::Text => &[],
+        Type::Unknown(None) => {
+            &[Big(8), Little(8), Big(4), Little(4), Number::Varint, Number::Bincode]
+        }
+        _ => &[Big(8), Little(8), Big(4), Little(4)],
+    };
+    for &form in forms {
+        let width = form.width().unwrap_or(key.len());
+        let Some(start) = key.len().checked_sub(width) else { continue };
+        let (before, number) = key.split_at(start);
+        let is_word = width > 1 && number.iter().all(u8::is_ascii_graphic);
+        if !is_word
+            && let Some((index, len)) = form.read(number)
+            && len == width
+        {
+            found.push(((before.to_vec(), format!("{{index:{form}}}")), index));
+        }
         // A number of eight bytes is not also one of four.
-        if form == Number::Little(8) && found.iter().any(|(_, index)| *index < INDEX_END) {
+        if form == Little(8) && found.iter().any(|(_, index)| *index < INDEX_END) {
             break;
         }
     }
@@ -134,40 +162,15 @@ fn runs(
     for walk in [walk()].into_iter().chain(is_long.then(|| walk().backwards())) {
         let mut keys = 0;
         visit_rows(walk, |leaf, row| {
-            let key = leaf.key(row);
-            let found = match &of {
-                Type::Unsigned(_) | Type::Signed(_) | Type::Tuple(_) => {
-                    let mut members = literal_members(&of, key).unwrap_or_default();
-                    let index = members.pop().and_then(|last| last.parse().ok());
-                    let before: String =
-                        members.iter().map(|member| format!("{member},")).collect();
-                    index
-                        .map(|index| ((before.into_bytes(), "{index}".to_owned()), index))
-                        .into_iter()
-                        .collect()
-                }
-                _ => splits(of.content(key).and_then(|it| key.get(it)).unwrap_or_default(), &of),
-            };
+            // Make room by forgetting the patterns that only one key has.
             if runs.len() >= PATTERNS_MAX {
                 runs.retain(|_, run| run.keys > 1);
             }
-            for (split, index) in found {
-                let has_room = runs.len() < PATTERNS_MAX;
-                match runs.get_mut(&split) {
-                    Some(run) => run.add(index),
-                    None if has_room => {
-                        _ = runs.insert(
-                            split,
-                            Run {
-                                keys: 1,
-                                neighbours: 0,
-                                previous: index,
-                                lowest: index,
-                                highest: index,
-                            },
-                        )
-                    }
-                    None => {}
+            for (split, index) in splits(leaf.key(row), &of) {
+                if let Some(run) = runs.get_mut(&split) {
+                    run.add(index);
+                } else if runs.len() < PATTERNS_MAX {
+                    runs.insert(split, Run::new(index));
                 }
             }
             keys += 1;
@@ -193,32 +196,10 @@ fn grouped(prefixes: &[&[u8]], of: &Type) -> Option<String> {
         let (_, after) = str::from_utf8(first).ok()?.split_once(',')?;
         return Some(format!("{GROUP},{after}"));
     }
-    let texts: Option<Vec<&str>> = prefixes
-        .iter()
-        .map(|it| str::from_utf8(it).ok().filter(|it| !it.contains(char::is_control)))
-        .collect();
-    if let Some(texts) = texts {
-        let (before, after) = common_pattern(
-            &texts.iter().map(|it| it.trim_end_matches([':', '/'])).collect::<Vec<_>>(),
-        )
-        .and_then(|it| it.around)
-        .or_else(|| {
-            // `common_pattern` is for tables, whose names have no colons.
-            let (_, after) = texts.first()?.split_once(':')?;
-            texts
-                .iter()
-                .all(|it| it.split_once(':').is_some_and(|(_, own)| own == after))
-                .then(|| ("".into(), format!(":{}", after.trim_end_matches([':', '/'])).into()))
-        })?;
-        let end = texts.first()?.get(texts.first()?.trim_end_matches([':', '/']).len()..)?;
-        let after = if after == ":" { "" } else { &after };
-        return (!rest.is_empty()).then(|| {
-            format!(
-                "{}{GROUP}{}",
-                literal(before.as_bytes()),
-                literal(format!("{after}{end}").as_bytes())
-            )
-        });
+    let as_text =
+        |prefix| str::from_utf8(prefix).ok().filter(|text| !text.contains(char::is_control));
+    if let Some(texts) = prefixes.iter().copied().map(as_text).collect::<Option<Vec<_>>>() {
+        return grouped_texts(&texts);
     }
     GROUP_WIDTHS.into_iter().find_map(|width| {
         let (tag, number) = first.split_at_checked(first.len().checked_sub(width)?)?;
@@ -229,7 +210,32 @@ fn grouped(prefixes: &[&[u8]], of: &Type) -> Option<String> {
     })
 }
 
-/// The places in one table where a log may be.
+/// The pattern with `{group}` that fits these prefixes of text keys, if there are at least two.
+fn grouped_texts(texts: &[&str]) -> Option<String> {
+    const SEPARATORS: [char; 2] = [':', '/'];
+    let [first, _, ..] = texts else { return None };
+    let names = Vec::from_iter(texts.iter().map(|text| text.trim_end_matches(SEPARATORS)));
+    let (before, after) = match common_pattern(&names) {
+        Some(pattern) => pattern.around?,
+        // `common_pattern` is for tables, whose names have no colons.
+        None => {
+            let (_, after) = first.split_once(':')?;
+            if !texts.iter().all(|text| text.split_once(':').is_some_and(|(_, own)| own == after)) {
+                return None;
+            }
+            ("".into(), format!(":{}", after.trim_end_matches(SEPARATORS)).into())
+        }
+    };
+    let end = first.strip_prefix(names.first()?)?;
+    let after = if after == ":" { "" } else { &after };
+    Some(format!(
+        "{}{GROUP}{}",
+        literal(before.as_bytes()),
+        literal(format!("{after}{end}").as_bytes())
+    ))
+}
+
+/// The candidates in one table. `reads_all` says that the table has a vote, and is searched completely.
 pub fn candidates_in(
     pages: &Pages,
     table: &Table,
@@ -243,61 +249,66 @@ pub fn candidates_in(
     let runs = runs(pages, table, reads_all, buffer)?;
     // A table that is also for the records has rows before its first entry.
     if table.definition.rows == 0 || reads_all && runs.is_empty() {
-        return Ok(match of {
-            Type::Unsigned(_) | Type::Signed(_) => vec![candidate("{index}".to_owned(), false)],
+        let (key, is_guess) = match of {
+            Type::Unsigned(_) | Type::Signed(_) => ("{index}", false),
             Type::Tuple(tuple) if tuple.members.len() == 2 => {
-                vec![candidate(format!("{GROUP},{{index}}"), false)]
+                (&*format!("{GROUP},{{index}}"), false)
             }
-            Type::Bytes(Some(8)) => vec![candidate("{index:u64be}".to_owned(), false)],
-            Type::Bytes(None) | Type::Vec => vec![candidate("{index:u64be}".to_owned(), true)],
-            Type::Unknown(_) => vec![candidate("{index:u64le}".to_owned(), true)],
-            Type::Text => vec![candidate("{index:020}".to_owned(), true)],
-            _ => Vec::new(),
-        });
+            Type::Bytes(Some(8)) => ("{index:u64be}", false),
+            Type::Bytes(None) | Type::Vec => ("{index:u64be}", true),
+            Type::Unknown(_) => ("{index:u64le}", true),
+            Type::Text => ("{index:020}", true),
+            _ => return Ok(Vec::new()),
+        };
+        return Ok(vec![candidate(key.to_owned(), is_guess)]);
     }
     let Some(((_, form), _)) = runs.first() else { return Ok(Vec::new()) };
-    let prefixes: Vec<&[u8]> =
-        runs.iter().filter(|((_, own), _)| own == form).map(|((it, _), _)| &it[..]).collect();
-    let with_groups =
-        grouped(&prefixes, &of).filter(|_| of.has_known_order()).map(|prefix| prefix + form);
-    let shown = |prefix: &[u8]| {
-        if let Type::Tuple(_) = of {
-            String::from_utf8_lossy(prefix).into_owned()
-        } else {
-            literal(prefix)
-        }
-    };
-    let mut seen = Vec::new();
-    let distinct = runs.iter().filter(|((prefix, _), _)| {
-        let is_new = !seen.contains(&prefix);
-        seen.push(prefix);
-        is_new
-    });
-    let plain = distinct.take(PATTERNS_TRIED).map(|((prefix, form), _)| shown(prefix) + form);
-    Ok(with_groups.into_iter().chain(plain).map(|key| candidate(key, false)).collect())
+    let prefixes: Vec<&[u8]> = runs
+        .iter()
+        .filter(|((_, own), _)| own == form)
+        .map(|((prefix, _), _)| &prefix[..])
+        .collect();
+    let mut found = Vec::new();
+    if of.has_known_order()
+        && let Some(prefix) = grouped(&prefixes, &of)
+    {
+        found.push(candidate(prefix + form, false));
+    }
+    // Of the runs with the same prefix, only the first is tried.
+    let mut seen = BTreeSet::new();
+    for ((prefix, form), _) in
+        runs.iter().filter(|((prefix, _), _)| seen.insert(prefix)).take(PATTERNS_TRIED)
+    {
+        let prefix = match of {
+            Type::Tuple(_) => String::from_utf8_lossy(prefix).into_owned(),
+            _ => literal(prefix),
+        };
+        found.push(candidate(prefix + form, false));
+    }
+    Ok(found)
 }
 
 /// Adds a candidate with `{group}` in its name for tables whose names differ in one part only.
 pub fn add_tables_of_groups(candidates: &mut Vec<Candidate>) {
     let mut by_key: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for candidate in candidates.iter().filter(|it| it.names().0 && !it.has_groups()) {
+    for candidate in
+        candidates.iter().filter(|candidate| candidate.names().0 && !candidate.has_groups())
+    {
         by_key.entry(&candidate.key).or_default().push(&candidate.table);
     }
-    let grouped = by_key.into_iter().filter_map(|(key, tables)| {
-        let names = common_pattern(&tables)?;
-        let is_group = |table: &&str| {
+    let mut grouped = Vec::new();
+    for (key, tables) in by_key {
+        let Some(names) = common_pattern(&tables) else { continue };
+        // If every name differs by a word for the purpose of a table, the tables are not groups.
+        let has_groups = tables.iter().any(|table| {
             let group = names.group(table).unwrap_or_default();
             !Words::of(group.name().unwrap_or_default().as_bytes()).names_purpose()
-        };
-        let has_groups = tables.iter().any(is_group);
-        let (before, after) = names.around.filter(|_| has_groups)?;
-        Some(Candidate {
-            table: format!("{before}{GROUP}{after}"),
-            key: key.to_owned(),
-            is_guess: false,
-        })
-    });
-    let grouped: Vec<Candidate> = grouped.collect();
+        });
+        if has_groups && let Some((before, after)) = names.around {
+            let table = format!("{before}{GROUP}{after}");
+            grouped.push(Candidate { table, key: key.to_owned(), is_guess: false });
+        }
+    }
     candidates.splice(..0, grouped);
 }
 

@@ -1,11 +1,16 @@
-//! Takes the bytes of a row apart in every way that a serialiser could have put them together.
+//! Lists the ways in which a serialiser could have produced the bytes of a row.
+//!
+//! A *tree* is a list or a map in JSON, msgpack or CBOR, and a [`Leaf`] is one of its members. A record
+//! whose tree has field names is read by [`named_leaves`]. Any other record has several [`Parse`]s: each is
+//! a sequence of values in one [`Family`] of encodings. This module only lists them; `vote` and `marks`
+//! choose.
 
 use std::sync::LazyLock;
 
+use super::gather::RecordRow;
 use crate::formats::redb::described::field::{
     Field, Form, Name, Node, Number, Step, Syntax, Value, member,
 };
-use crate::formats::redb::described::find::gather::Small;
 use crate::formats::redb::types::Type;
 use crate::formats::redb::words::Words;
 use raftlog_model::bytes::fields;
@@ -53,6 +58,11 @@ impl Family {
         })
     }
 
+    /// Whether the encoding delimits its values itself, so that they have no fixed positions.
+    pub fn is_framed(self) -> bool {
+        matches!(self, Family::Tree(_) | Family::Protobuf)
+    }
+
     /// The forms of numbers, the usual one first.
     pub fn numbers(self, widths: &[usize]) -> Vec<Number> {
         match self {
@@ -68,6 +78,13 @@ impl Family {
         [Family::Little, Family::Big, Family::Varint, Family::Bincode];
 }
 
+/// Keeps only the preferred `choices`, if there are any.
+pub fn prefer<T>(choices: &mut Vec<T>, is_preferred: impl Fn(&T) -> bool) {
+    if choices.iter().any(&is_preferred) {
+        choices.retain(is_preferred);
+    }
+}
+
 pub fn with_step(steps: &[Step], step: Step) -> Vec<Step> {
     steps.iter().cloned().chain([step]).collect()
 }
@@ -77,8 +94,9 @@ pub fn with_step(steps: &[Step], step: Step) -> Vec<Step> {
 pub fn entrances<'b>(of: &Type, bytes: &'b [u8]) -> Vec<(Vec<Step>, Type, &'b [u8])> {
     let mut found = match of {
         Type::Tuple(tuple) => {
-            let enter =
-                |at| member(of, bytes, at).map(|(of, it)| (vec![Step::Member(at)], of.clone(), it));
+            let enter = |at| {
+                member(of, bytes, at).map(|(of, inner)| (vec![Step::Member(at)], of.clone(), inner))
+            };
             (0..tuple.members.len()).filter_map(enter).collect()
         }
         _ => vec![(Vec::new(), of.clone(), bytes)],
@@ -87,7 +105,7 @@ pub fn entrances<'b>(of: &Type, bytes: &'b [u8]) -> Vec<(Vec<Step>, Type, &'b [u
         [Number::Little(4), Number::Big(4), Number::Little(8), Number::Big(8), Number::Varint];
     let framed = |(steps, _, bytes): &(Vec<Step>, Type, &'b [u8])| {
         lengths.map(Step::Length).into_iter().find_map(|length| {
-            let inside = bytes.get(length.take(bytes)?.1..).filter(|it| !it.is_empty())?;
+            let inside = bytes.get(length.take(bytes)?.1..).filter(|inside| !inside.is_empty())?;
             // The number 4 in eight bytes looks like a frame of four zeros.
             let is_number = bytes.len() == size_of::<u64>() && inside.iter().all(|byte| *byte == 0);
             (!is_number).then(|| (with_step(steps, length), Type::Bytes(None), inside))
@@ -115,7 +133,7 @@ pub fn typed_step(of: &Type) -> Option<Step> {
     }
 }
 
-/// A value in JSON, msgpack, CBOR or protobuf.
+/// A member of a tree.
 #[derive(Clone)]
 pub struct Leaf {
     pub field: Field,
@@ -132,7 +150,7 @@ impl Leaf {
     }
 }
 
-/// The syntax of the list or map that fills `bytes` after a short prefix, and the length of that.
+/// The syntax of the list or map that fills `bytes` after a short prefix, and the length of the prefix.
 pub fn tree_in(bytes: &[u8]) -> Option<(Syntax, usize)> {
     let is_tree = |(syntax, start): &(Syntax, usize)| {
         let Some(rest) = bytes.get(*start..) else { return false };
@@ -144,7 +162,8 @@ pub fn tree_in(bytes: &[u8]) -> Option<(Syntax, usize)> {
         };
         let len = syntax.len(rest).filter(|len| rests.contains(&(rest.len() - len)));
         let is_json = |text| serde_json::from_slice::<serde::de::IgnoredAny>(text).is_ok();
-        len.and_then(|len| rest.get(..len)).is_some_and(|it| *syntax != Syntax::Json || is_json(it))
+        len.and_then(|len| rest.get(..len))
+            .is_some_and(|tree| *syntax != Syntax::Json || is_json(tree))
     };
     (0..=PREFIX_BYTES_MAX).flat_map(|start| Syntax::ALL.map(|syntax| (syntax, start))).find(is_tree)
 }
@@ -156,12 +175,13 @@ pub fn skipping(steps: &[Step], len: usize) -> Vec<Step> {
 /// The members of the tree that begins `bytes`, each before its own members. `steps` lead to it.
 pub fn leaves(steps: &[Step], syntax: Syntax, bytes: &[u8]) -> Vec<Leaf> {
     let mut found = Vec::new();
-    add_leaves((steps, syntax), &[], bytes, &mut found);
+    add_leaves(steps, syntax, &[], bytes, &mut found);
     found
 }
 
 fn add_leaves(
-    (steps, syntax): (&[Step], Syntax),
+    steps: &[Step],
+    syntax: Syntax,
     path: &[String],
     bytes: &[u8],
     found: &mut Vec<Leaf>,
@@ -173,13 +193,16 @@ fn add_leaves(
         };
         // A layout file could not spell other names.
         let is_plain = !name.is_empty()
-            && name.bytes().all(|it| it.is_ascii_graphic() && !b".,".contains(&it));
-        let inner = bytes.get(at..).filter(|_| is_plain).unwrap_or_default();
+            && name.bytes().all(|byte| byte.is_ascii_graphic() && !b".,".contains(&byte));
+        if !is_plain {
+            continue;
+        }
+        let inner = bytes.get(at..).unwrap_or_default();
         let Some(((node, _), value)) = syntax.node(inner).zip(syntax.read(inner)) else { continue };
         let path: Vec<String> = path.iter().cloned().chain([name]).collect();
         let is_structure =
             matches!(node, Node::List(_) | Node::Map(_)) && syntax.list_of_bytes(inner).is_none();
-        // A long value is a command or a snapshot, and nothing asks for it.
+        // A long value is a command or a snapshot, whose contents are not needed.
         let value = match value {
             Value::Bytes(bytes) => {
                 Value::Bytes(bytes.iter().copied().take(POSITIONAL_BYTES_MAX).collect())
@@ -195,7 +218,7 @@ fn add_leaves(
             is_structure,
         });
         if is_structure && path.len() < DEPTH_MAX && found.len() < LEAVES_MAX {
-            add_leaves((steps, syntax), &path, inner, found);
+            add_leaves(steps, syntax, &path, inner, found);
         }
     }
 }
@@ -205,14 +228,14 @@ pub fn protobuf_numbers(bytes: &[u8]) -> Option<Vec<u32>> {
     /// Programs number their fields from 1.
     const NUMBER_MAX: u32 = 15;
     let number = |field: Result<(u64, _), _>| {
-        u32::try_from(field.ok()?.0).ok().filter(|it| *it <= NUMBER_MAX)
+        u32::try_from(field.ok()?.0).ok().filter(|number| *number <= NUMBER_MAX)
     };
     let numbers: Vec<u32> = fields(bytes).take(MEMBERS_MAX).map(number).collect::<Option<_>>()?;
     (!numbers.is_empty() && numbers.is_sorted()).then_some(numbers)
 }
 
 /// The members of a record that has names for them.
-pub fn named_leaves(row: &Small<'_>) -> Vec<Leaf> {
+pub fn named_leaves(row: &RecordRow<'_>) -> Vec<Leaf> {
     let of_entrance = |(steps, _, bytes): (Vec<Step>, Type, &[u8])| {
         let (syntax, start) = tree_in(bytes)?;
         let found = leaves(&skipping(&steps, start), syntax, bytes.get(start..)?);
@@ -246,7 +269,10 @@ impl Item {
 
     /// The value, if it is a number that is wide enough for a term or an index.
     pub fn counter(&self) -> Option<u64> {
-        self.value.as_u64().filter(|_| self.width().is_none_or(|width| width == 4 || width == 8))
+        match self.width() {
+            None | Some(4 | 8) => self.value.as_u64(),
+            _ => None,
+        }
     }
 }
 
@@ -259,30 +285,29 @@ pub struct Parse {
     pub has_unknown_prefix: bool,
 }
 
-fn item(row: &Small<'_>, field: Field) -> Option<Item> {
+fn item(row: &RecordRow<'_>, field: Field) -> Option<Item> {
     let value = field.read(&row.of, &row.value)?.into_owned();
     let is_optional = value == Value::None || matches!(field.steps.last(), Some(Step::Optional(_)));
     let mut item = Item { field, value, is_optional, may_be_flag: false };
     let is_byte = item.form().is_some() && item.width().is_none_or(|width| width == 1);
-    item.may_be_flag = is_byte && !is_optional && item.value.as_u64().is_some_and(|it| it <= 1);
+    item.may_be_flag =
+        is_byte && !is_optional && item.value.as_u64().is_some_and(|number| number <= 1);
     Some(item)
 }
 
 /// Every way to read a record as a few values.
-pub fn parses(row: &Small<'_>) -> Vec<Parse> {
+pub fn parses(row: &RecordRow<'_>) -> Vec<Parse> {
     parses_within(row, Limits { values_max: VALUES_MAX, allows_unknown_prefix: true })
 }
 
 /// Those [`parses`] that explain every byte. A row of numbers has no more values than a log id.
-pub fn whole_parses(row: &Small<'_>) -> Vec<Parse> {
+pub fn whole_parses(row: &RecordRow<'_>) -> Vec<Parse> {
     parses_within(row, Limits { values_max: ID_VALUES_MAX, allows_unknown_prefix: false })
 }
 
-/// Those [`whole_parses`] that have one value.
-pub fn lone_parses(row: &Small<'_>) -> Vec<Parse> {
-    let mut found = parses_within(row, Limits { values_max: 1, allows_unknown_prefix: false });
-    found.retain(|parse| parse.items.len() == 1);
-    found
+/// Like [`whole_parses`], but a row of numbers has only one value. A list or a tuple may have more.
+pub fn lone_parses(row: &RecordRow<'_>) -> Vec<Parse> {
+    parses_within(row, Limits { values_max: 1, allows_unknown_prefix: false })
 }
 
 /// Limits the search for values without names, whose time is exponential in their number.
@@ -292,45 +317,47 @@ struct Limits {
     allows_unknown_prefix: bool,
 }
 
-fn parses_within(row: &Small<'_>, limits: Limits) -> Vec<Parse> {
-    let parse = |family, fields: Vec<Field>, has_unknown_prefix| {
-        let items = fields.into_iter().map(|field| item(row, field)).collect::<Option<_>>()?;
-        Some(Parse { family, items, has_unknown_prefix })
-    };
-    let typed = |(steps, of, _): (Vec<Step>, Type, _)| {
-        let none = (of == Type::OptionalText).then_some(0xff);
-        Field { steps: with_step(&steps, typed_step(&of).unwrap_or(Step::Plain(Form::Rest))), none }
-    };
-    let ways = entrances(&row.of, &row.value);
-    if matches!(row.of, Type::Tuple(_) | Type::OptionalText) || typed_step(&row.of).is_some() {
-        let members =
-            ways.into_iter().filter(|(steps, ..)| !matches!(steps.last(), Some(Step::Length(_))));
-        return parse(Family::Typed, members.map(typed).collect(), false).into_iter().collect();
-    }
+fn parses_within(row: &RecordRow<'_>, limits: Limits) -> Vec<Parse> {
     let mut found = Vec::new();
-    for (steps, _, bytes) in
-        ways.into_iter().filter(|(.., bytes)| !row.is_cut && bytes.len() <= POSITIONAL_BYTES_MAX)
-    {
-        found
-            .extend(Syntax::ALL.into_iter().filter_map(|syntax| tree_parse(&steps, syntax, bytes)));
-        // JSON is no row of numbers, even if it is cut off.
+    let ways = entrances(&row.of, &row.value);
+    // The types of redb leave only one way to read a record.
+    if matches!(row.of, Type::Tuple(_) | Type::OptionalText) || typed_step(&row.of).is_some() {
+        let mut fields = Vec::new();
+        for (steps, of, _) in ways {
+            if !matches!(steps.last(), Some(Step::Length(_))) {
+                let steps = with_step(&steps, typed_step(&of).unwrap_or(Step::Plain(Form::Rest)));
+                fields.push(Field { steps, none: (of == Type::OptionalText).then_some(0xff) });
+            }
+        }
+        found.extend(parse(row, Family::Typed, fields, false));
+        return found;
+    }
+    for (steps, _, bytes) in ways {
+        if row.is_cut || bytes.len() > POSITIONAL_BYTES_MAX {
+            continue;
+        }
+        for syntax in Syntax::ALL {
+            found.extend(tree_parse(&steps, syntax, bytes));
+        }
+        // JSON is not a row of numbers, even if it is truncated.
         if row.of == Type::Text || bytes == b"null" || bytes.starts_with(b"{\"") && is_text(bytes) {
             continue;
         }
         for len in magic_lengths(bytes) {
-            let (steps, rest) = (skipping(&steps, len), bytes.get(len..).unwrap_or_default());
-            found.extend(
-                [Syntax::Msgpack, Syntax::Cbor]
-                    .into_iter()
-                    .filter_map(|it| tree_parse(&steps, it, rest)),
-            );
+            for syntax in [Syntax::Msgpack, Syntax::Cbor] {
+                found.extend(tree_parse(
+                    &skipping(&steps, len),
+                    syntax,
+                    bytes.get(len..).unwrap_or_default(),
+                ));
+            }
         }
-        if let Some(last) = protobuf_numbers(bytes).and_then(|numbers| numbers.last().copied()) {
+        if let Some(&[.., last]) = protobuf_numbers(bytes).as_deref() {
             // Fields at the end are left out if they are zero. A hard state has three.
             for count in [last.max(3)].into_iter().chain((last == 1).then_some(1)) {
-                let all = (1..=count)
+                let fields = (1..=count)
                     .map(|number| with_step(&steps, Step::Protobuf(vec![number])).into());
-                found.extend(parse(Family::Protobuf, all.collect(), false));
+                found.extend(parse(row, Family::Protobuf, fields.collect(), false));
             }
         }
         for (prefix, is_unknown) in prefixes(bytes) {
@@ -347,68 +374,80 @@ fn parses_within(row: &Small<'_>, limits: Limits) -> Vec<Parse> {
                     rest.unwrap_or_default(),
                     &mut chains,
                 );
-                let fields = |chain: Vec<Step>| {
+                for chain in chains {
+                    // The field of a value has the steps of all values before it.
                     let heads = (1..=chain.len()).filter_map(|len| chain.get(..len));
-                    heads.map(|head| [&steps, &prefix, head].concat().into()).collect()
-                };
-                found.extend(
-                    chains
-                        .into_iter()
-                        .filter_map(|chain| parse(*family, fields(chain), is_unknown)),
-                );
+                    let fields = heads.map(|head| [&steps, &prefix, head].concat().into());
+                    found.extend(parse(row, *family, fields.collect(), is_unknown));
+                }
             }
         }
     }
     found
 }
 
+/// Reads these `fields` in `row`. `None` if one of them cannot be read.
+fn parse(
+    row: &RecordRow<'_>,
+    family: Family,
+    fields: Vec<Field>,
+    has_unknown_prefix: bool,
+) -> Option<Parse> {
+    let items = fields.into_iter().map(|field| item(row, field)).collect::<Option<_>>()?;
+    Some(Parse { family, items, has_unknown_prefix })
+}
+
 /// The values of a list without names, or a single value.
 fn tree_parse(steps: &[Step], syntax: Syntax, bytes: &[u8]) -> Option<Parse> {
-    let (node, _) = syntax.node(bytes).filter(|_| {
-        syntax.len(bytes) == Some(bytes.trim_ascii_end().len())
-            || syntax.len(bytes) == Some(bytes.len())
-    })?;
-    let all = match node {
-        Node::List(_) if syntax.list_of_bytes(bytes).is_none() => leaves(steps, syntax, bytes),
-        Node::Map(_) => return None,
-        _ => {
-            let (field, value) =
-                (with_step(steps, Step::Path(syntax, Vec::new())).into(), syntax.read(bytes)?);
-            vec![Leaf {
-                field,
-                path: Vec::new(),
-                value: value.into_owned(),
-                is_flag: false,
-                is_structure: false,
-            }]
-        }
-    };
-    let item = |Leaf { field, value, is_flag, .. }: Leaf| Item {
+    let (node, _) = syntax.node(bytes)?;
+    let len = syntax.len(bytes)?;
+    if len != bytes.len() && len != bytes.trim_ascii_end().len() {
+        return None;
+    }
+    let item = |field, value: Value<'static>, may_be_flag| Item {
         is_optional: value == Value::None,
         field,
         value,
-        may_be_flag: is_flag,
+        may_be_flag,
     };
-    let items = all.into_iter().filter(|leaf| !leaf.is_structure).map(item).collect();
+    let items = match node {
+        Node::List(_) if syntax.list_of_bytes(bytes).is_none() => {
+            let values = leaves(steps, syntax, bytes).into_iter().filter(|leaf| !leaf.is_structure);
+            values.map(|leaf| item(leaf.field, leaf.value, leaf.is_flag)).collect()
+        }
+        Node::Map(_) => return None,
+        _ => {
+            let field = with_step(steps, Step::Path(syntax, Vec::new())).into();
+            vec![item(field, syntax.read(bytes)?.into_owned(), false)]
+        }
+    };
     Some(Parse { family: Family::Tree(syntax), items, has_unknown_prefix: false })
+}
+
+/// How many letters, digits and punctuation marks begin `bytes`, up to the length of a prefix.
+pub fn leading_letters(bytes: &[u8]) -> usize {
+    bytes.iter().take(PREFIX_BYTES_MAX).take_while(|byte| byte.is_ascii_graphic()).count()
 }
 
 /// The lengths that a magic number at the beginning of `bytes` may have.
 fn magic_lengths(bytes: &[u8]) -> Vec<usize> {
     /// Fewer letters may be a number or a short name.
     const MAGIC_BYTES_MIN: usize = 3;
-    let letters =
-        bytes.iter().take(PREFIX_BYTES_MAX).take_while(|it| it.is_ascii_graphic()).count();
+    let letters = leading_letters(bytes);
+    if !(MAGIC_BYTES_MIN..bytes.len()).contains(&letters) {
+        return Vec::new();
+    }
     // The first bytes of a number may happen to be letters too.
     let usual = [4, 8].into_iter().filter(|len| (len + 1..=len + 2).contains(&letters));
-    let has_magic = (MAGIC_BYTES_MIN..bytes.len()).contains(&letters);
-    usual.chain([letters]).filter(|_| has_magic).collect()
+    usual.chain([letters]).collect()
 }
 
 /// What may stand before the values of a record, and whether that is unknown.
 fn prefixes(bytes: &[u8]) -> Vec<(Vec<Step>, bool)> {
     let mut found = vec![(Vec::new(), false)];
-    found.extend((bytes.first() == Some(&1)).then(|| (vec![Step::Some], false)));
+    if bytes.first() == Some(&1) {
+        found.push((vec![Step::Some], false));
+    }
     for len in magic_lengths(bytes) {
         found.push((vec![Step::Skip(len)], false));
         // A version may follow the magic number.
@@ -476,7 +515,10 @@ fn add_chains(
     found: &mut Vec<Vec<Step>>,
 ) {
     if bytes.is_empty() {
-        return found.extend((!chain.is_empty()).then(|| chain.clone()));
+        if !chain.is_empty() {
+            found.push(chain.clone());
+        }
+        return;
     }
     if chain.len() >= values_max {
         return;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::formats::redb::described::field::{Field, Form, Number, Step, Syntax, Value};
-use crate::formats::redb::described::find::parts::{
-    Family, PREFIX_BYTES_MAX, entrances, leaves, protobuf_numbers, skipping, tree_in, typed_step,
-    with_step,
+use super::parts::{
+    Family, PREFIX_BYTES_MAX, entrances, leading_letters, leaves, protobuf_numbers, skipping,
+    tree_in, typed_step, with_step,
 };
+use crate::formats::redb::described::field::{Field, Form, Number, Step, Syntax, Value};
 use crate::formats::redb::types::Type;
 
 /// Room for a magic number, a term and a node id of 32 bytes before the index.
@@ -51,7 +51,7 @@ pub fn positions(of: &Type, row: &[u8]) -> BTreeSet<Field> {
         }
         let head = bytes.get(..end).unwrap_or_default();
         for family in [Family::Little, Family::Big] {
-            add_fixed(&steps, family, (head, end == bytes.len()), &mut found);
+            add_fixed(&steps, family, head, end == bytes.len(), &mut found);
         }
         for number in [Number::Varint, Number::Bincode] {
             for start in varint_starts(head) {
@@ -93,7 +93,8 @@ fn add_protobuf(steps: &[Step], path: &[u32], message: &[u8], found: &mut Vec<Ve
 fn add_fixed(
     steps: &[Step],
     family: Family,
-    (bytes, is_whole): (&[u8], bool),
+    bytes: &[u8],
+    is_whole: bool,
     found: &mut Vec<Vec<Step>>,
 ) {
     let numbers = family.numbers(&[8, 4]);
@@ -110,28 +111,24 @@ fn add_fixed(
     add(steps, bytes.len(), OFFSET_MAX);
     for offset in 0..=TEXT_OFFSET_MAX {
         for text in numbers.iter().map(|length| Step::Plain(Form::Text(*length))) {
-            let taken = bytes.get(offset..).and_then(|rest| text.take(rest));
-            if let Some((Value::Bytes(_), len)) =
-                taken.filter(|(value, _)| *value != Value::Bytes(Vec::new().into()))
+            if let Some(rest) = bytes.get(offset..)
+                && let Some((Value::Bytes(content), len)) = text.take(rest)
+                && !content.is_empty()
             {
-                add(
-                    &with_step(&skipping(steps, offset), text),
-                    bytes.len() - offset - len,
-                    AFTER_TEXT_MAX,
-                );
+                add(&with_step(&skipping(steps, offset), text), rest.len() - len, AFTER_TEXT_MAX);
             }
         }
     }
-    for len in [4, 8, 12, 16, 20, 24].into_iter().filter(|_| is_whole) {
-        add(&with_step(steps, Step::End(len)), len, 0);
+    if is_whole {
+        for len in [4, 8, 12, 16, 20, 24] {
+            add(&with_step(steps, Step::End(len)), len, 0);
+        }
     }
 }
 
 /// Varints begin a row, or follow a version, a checksum or a magic number.
 fn varint_starts(bytes: &[u8]) -> BTreeSet<usize> {
-    let letters =
-        bytes.iter().take(PREFIX_BYTES_MAX).take_while(|it| it.is_ascii_graphic()).count();
-    [0, 1, 2, 4, 8, letters].into()
+    [0, 1, 2, 4, 8, leading_letters(bytes)].into()
 }
 
 /// Each varint that follows `steps` after a few varints, texts or node ids.
@@ -143,15 +140,18 @@ fn add_varints(
     found: &mut Vec<Vec<Step>>,
 ) {
     let varint = Step::Plain(Form::Number(number));
-    found.extend(varint.take(bytes).map(|_| with_step(steps, varint.clone())));
+    if varint.take(bytes).is_some() {
+        found.push(with_step(steps, varint.clone()));
+    }
     if depth == CHAIN_MAX {
         return;
     }
     // A node id follows the term.
     let has_id = steps.iter().any(|step| matches!(step, Step::Plain(Form::Bytes(_))));
-    let ids = ID_WIDTHS.map(|width| Step::Plain(Form::Bytes(width))).into_iter();
-    let ids = ids.filter(|_| !has_id && steps.last() == Some(&varint));
-    for step in [varint.clone(), Step::Plain(Form::Text(number))].into_iter().chain(ids) {
+    let id_widths: &[usize] =
+        if !has_id && steps.last() == Some(&varint) { &ID_WIDTHS } else { &[] };
+    let ids = id_widths.iter().map(|width| Step::Plain(Form::Bytes(*width)));
+    for step in [varint, Step::Plain(Form::Text(number))].into_iter().chain(ids) {
         if let Some(rest) = step.take(bytes).and_then(|(_, len)| bytes.get(len..)) {
             add_varints(&with_step(steps, step), number, rest, depth + 1, found);
         }

@@ -1,5 +1,10 @@
-//! Chooses among the readings of a purge mark that has no field names. All groups of a file have a say:
-//! a reading that one group confirms holds for every group, unless another group contradicts it.
+//! Chooses among the readings of a purge mark that has no field names, by comparing them with all groups.
+//!
+//! 1. A reading that any group contradicts is out. Of the others, the reading that most groups confirm
+//!    holds for every group.
+//! 2. If that reading is confirmed just as well with index and term swapped, their order is a guess.
+//! 3. If no group confirms any reading, a number that is more likely a counter loses its role. Any other
+//!    mark stays, and is a guess if it says that entries were purged.
 
 use std::cmp::Reverse;
 
@@ -102,13 +107,15 @@ fn choose(reading: &mut Reading, groups: &Groups<'_>, key: &[u8], candidates: Ve
     }
     let best = scored.iter().min_by_key(|(_, count)| Reverse(*count));
     let Some(&(best, count)) = best.filter(|(_, count)| *count > 0) else {
-        if listed.as_ref().is_some_and(|record| is_counter(reading, record)) {
-            let records = reading.layout.records.iter_mut();
-            for record in records.filter(|record| record.stable_key() == key) {
-                record.fields.clear();
+        let Some(listed) = &listed else { return };
+        if is_counter(reading, listed) {
+            for record in &mut reading.layout.records {
+                if record.stable_key() == key {
+                    record.fields.clear();
+                }
             }
-        } else if let Some(record) = listed.as_ref().filter(|record| groups.has_purged(record)) {
-            let words = format!("no entry confirms the purge mark in the {}", record.words());
+        } else if groups.has_purged(listed) {
+            let words = format!("no entry confirms the purge mark in the {}", listed.words());
             reading.guessed_fields.push(Doubt::guess(Subject::Record(key.to_vec()), words));
         }
         return;

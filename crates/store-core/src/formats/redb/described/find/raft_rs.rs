@@ -30,13 +30,13 @@ pub fn unlisted_records(
         let Some((table, key)) = row.place_in(group) else { continue };
         let record = Record { table, key, fields: [].into() };
         let place = record.stable_key();
-        let is_it = |wanted: &AdapterRecord| {
+        let is_in_row = |wanted: &AdapterRecord| {
             // Only the beginning of a long row is read. A Snapshot begins with the tag of its data.
             let is_long_snapshot = row.is_cut && row.value.starts_with(b"\x0a");
             description.is_named_for(&record, *wanted)
                 && (is_long_snapshot || is_record(*wanted, &place, &row.value))
         };
-        if let Some(position) = missing.iter().position(is_it)
+        if let Some(position) = missing.iter().position(is_in_row)
             && description.layout.record(&place).is_none()
         {
             missing.remove(position);

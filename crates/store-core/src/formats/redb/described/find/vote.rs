@@ -1,26 +1,33 @@
 //! Finds the current term and the vote among the records of a group.
 //!
-//! Named fields and typed values prove themselves. Other bytes do if they have one of the shapes that
-//! Raft libraries write, and no second reading. Everything else is a guess.
+//! 1. The current term is in the likeliest row that is named for a term or a vote. If there is no such
+//!    row, or only rows that may be application data, rows without a meaningful name among Raft's state
+//!    are tried too ([`current_term`]).
+//! 2. If that row has no vote, the vote is in another row that is named for it. Failing that, it is
+//!    guessed to be the only row beside the term whose name means nothing.
+//!
+//! A row is read by the names of its fields (`named`), as a single value, or by the order of its values
+//! (`shaped`). Named fields and typed values need no further proof. Other bytes are certain if they have
+//! one of the shapes that Raft libraries write, and no second reading. Everything else is a guess.
 
 mod named;
 mod shaped;
 
+use std::cmp::Reverse;
+
+use super::entries::{TERM_END, USUAL_TERM_END};
+use super::gather::RecordRow;
+use super::parts::{Family, Item, Parse, is_binary_id, is_text, lone_parses, parses, prefer};
 use crate::codec::ValueCodec;
 use crate::formats::redb::described::field::{Field, Form, Step, Syntax, Value};
-use crate::formats::redb::described::find::entries::{TERM_END, USUAL_TERM_END};
-use crate::formats::redb::described::find::gather::Small;
-use crate::formats::redb::described::find::parts::{
-    Family, Item, Parse, is_binary_id, is_text, lone_parses, parses,
-};
-use crate::formats::redb::described::find::vote::named::by_names;
-use crate::formats::redb::described::find::vote::shaped::by_shape;
 use crate::formats::redb::described::holds_number;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::records::value_words;
-use crate::formats::redb::words::{Topic, Words};
+use crate::formats::redb::words::Topic;
+use named::by_names;
 use raftlog_model::IndexRange;
+use shaped::by_shape;
 
 /// Most clusters number their nodes from 1. A higher number may be a commit index as well.
 pub const USUAL_ID_MAX: u64 = 15;
@@ -50,8 +57,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Whether elections without a winner can have led to this term. A node that is cut off holds one
-    /// in a second, but bytes that are read at a wrong place give far higher numbers.
+    /// Whether elections without a winner can have led to this term. A node that is cut off starts one
+    /// election a second, but bytes that are read at a wrong place give far higher numbers.
     fn may_have_reached(self, term: u64) -> bool {
         const ELECTIONS_MAX: u64 = 100_000;
         term <= self.term_near.unwrap_or(ELECTIONS_MAX).saturating_add(ELECTIONS_MAX)
@@ -69,6 +76,10 @@ pub struct Claim {
 }
 
 impl Claim {
+    fn field(&self, wanted: Role) -> Option<&Field> {
+        self.fields.iter().find(|(role, _)| *role == wanted).map(|(_, field)| field)
+    }
+
     fn with_term(mut self, field: &Field, term: u64) -> Claim {
         self.fields.push((Role::CurrentTerm, field.clone()));
         Claim { term: Some(term), ..self }
@@ -87,10 +98,14 @@ impl Claim {
 
     /// Says that the number `none` stands for no vote.
     fn with_none(mut self, none: u128) -> Claim {
-        let votes = self.fields.iter_mut().filter(|(role, _)| *role == Role::Vote);
-        votes.for_each(|(_, field)| field.none = Some(none));
-        self.vote =
-            self.vote.map(|vote| if vote == Value::Number(none) { Value::None } else { vote });
+        for (role, field) in &mut self.fields {
+            if *role == Role::Vote {
+                field.none = Some(none);
+            }
+        }
+        if self.vote == Some(Value::Number(none)) {
+            self.vote = Some(Value::None);
+        }
         self
     }
 
@@ -104,31 +119,35 @@ impl Claim {
         self.doubt.is_some() && self.term.is_some_and(is_far)
     }
 
-    fn has_names(&self) -> bool {
+    pub fn has_names(&self) -> bool {
         self.fields.iter().all(|(_, field)| field.is_named())
     }
 
+    /// Marks the claim as a guess. The first reason is kept.
     fn doubted(self, why: impl Into<String>) -> Claim {
         Claim { doubt: self.doubt.or(Some(why.into())), ..self }
     }
 
     /// A plain 0 may be a node, or the program's way to say that it has not voted.
     fn doubting_zero(self) -> Claim {
-        let has_tag = |(role, field): &(Role, Field)| {
-            *role == Role::Vote && matches!(field.steps.last(), Some(Step::Optional(_)))
-        };
-        match self.vote == Some(Value::Number(0)) && !self.fields.iter().any(has_tag) {
-            true => self.with_none(0).doubted("the 0 may also be a node id"),
-            false => self,
+        let has_tag = matches!(self.vote_step(), Some(Step::Optional(_)));
+        if self.vote == Some(Value::Number(0)) && !has_tag {
+            return self.with_none(0).doubted("the 0 may also be a node id");
         }
+        self
+    }
+
+    /// The step that reads the value of the vote.
+    fn vote_step(&self) -> Option<&Step> {
+        self.field(Role::Vote)?.steps.last()
     }
 
     /// The first letter of a text, such as a magic number, reads as a term, and the rest as a name.
     fn doubting_letter(self) -> Claim {
-        let has_short_term = self.fields.iter().any(|(role, field)| {
-            *role == Role::CurrentTerm
-                && matches!(Family::of(field), Some(Family::Varint | Family::Bincode))
-        });
+        let has_short_term = matches!(
+            self.field(Role::CurrentTerm).and_then(Family::of),
+            Some(Family::Varint | Family::Bincode)
+        );
         if has_short_term && self.vote.is_some() {
             return self.doubted("these bytes may also be one text");
         }
@@ -143,9 +162,8 @@ impl Claim {
         /// A smaller index has one byte, which is in many ids.
         const INDEX_MIN: u64 = 128;
         let Some(Value::Bytes(id)) = &self.vote else { return self };
-        let field = |wanted| self.fields.iter().find(|(role, _)| *role == wanted).map(|(_, it)| it);
-        let last_step = field(Role::Vote).and_then(|vote| vote.steps.last());
-        let Some(Step::Plain(Form::Bytes(_)) | Step::Optional(Form::Bytes(_))) = last_step else {
+        let Some(Step::Plain(Form::Bytes(_)) | Step::Optional(Form::Bytes(_))) = self.vote_step()
+        else {
             return self;
         };
         let is_letter =
@@ -157,17 +175,20 @@ impl Claim {
         let is_purged = context.bounds.is_none_or(|bounds| bounds.first().0 > 1);
         // The record may begin with an optional purge mark.
         let has_optional_term =
-            field(Role::CurrentTerm).is_some_and(|term| term.steps.contains(&Step::Some));
+            self.field(Role::CurrentTerm).is_some_and(|term| term.steps.contains(&Step::Some));
         if (has_word && !is_text) || has_last_index || (is_purged && has_optional_term) {
             return self.doubted("these bytes may also be several other values");
         }
         self
     }
 
-    /// Makes the term that of the vote, because another record has the current one.
+    /// Turns the term of this claim into the term of the vote, because another record has the current term.
     fn beside_current_term(mut self) -> Claim {
-        let terms = self.fields.iter_mut().filter(|(role, _)| *role == Role::CurrentTerm);
-        terms.for_each(|(role, _)| *role = Role::VoteTerm);
+        for (role, _) in &mut self.fields {
+            if *role == Role::CurrentTerm {
+                *role = Role::VoteTerm;
+            }
+        }
         self
     }
 
@@ -185,6 +206,7 @@ impl Claim {
 /// The records that hold term and vote, by their positions among the rows.
 #[derive(Default)]
 pub struct Votes {
+    /// The claim with the current term comes first.
     pub claims: Vec<(usize, Claim)>,
     pub doubt: Option<Doubt>,
     /// Whether the vote is guessed to be in a row whose name says nothing.
@@ -196,68 +218,73 @@ impl Votes {
         self.claims.first().and_then(|(_, claim)| claim.term)
     }
 
-    pub fn find(rows: &[&Small<'_>], context: Context) -> Votes {
-        let Some((at, claim)) = current_term(rows, context) else { return Votes::default() };
-        let mut claim = claim.doubting_raw_id(context);
-        if context.bounds.is_none() && rows.get(at).is_some_and(|row| is_text(&row.value)) {
-            claim = claim.doubting_letter();
+    pub fn find(rows: &[&RecordRow<'_>], context: Context) -> Votes {
+        let mut votes = Votes::default();
+        let Some(mut term) = current_term(rows, context) else { return votes };
+        term.claim = term.claim.doubting_raw_id(context);
+        if context.bounds.is_none() && is_text(&term.row.value) {
+            term.claim = term.claim.doubting_letter();
         }
-        let rows = || rows.iter().copied().enumerate();
-        let mut votes = Votes { claims: vec![(at, claim.clone())], ..Votes::default() };
-        if claim.vote.is_none() {
-            // The types of redb, and a single byte, say nothing about the program's serialiser.
-            let shows_family = rows()
-                .nth(at)
-                .is_some_and(|(_, row)| row.is_encoded_by_program() && row.value.len() > 1);
-            let family = claim.fields.first().and_then(|(_, field)| Family::of(field));
-            let context = Context {
-                family: family.filter(|_| shows_family).or(context.family),
-                term_min: 0,
-                ..context
-            };
-            let others = || rows().filter(|(other, _)| *other != at);
-            let mut named: Vec<_> = others().filter(|(_, row)| row.is_named_for_vote()).collect();
-            named.sort_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
-            votes.add_vote(&named, claim.term.unwrap_or_default(), context);
-            let table = rows().nth(at).map(|(_, row)| &row.table.name);
-            // A group that has not voted may lack the row that the other groups have.
-            if votes.claims.len() == 1 && votes.doubt.is_none() && !context.has_named_candidate {
-                let beside = others().filter(|(_, row)| Some(&row.table.name) == table);
-                votes.claims.extend(unnamed_vote(beside, context));
-                votes.has_unnamed_vote = votes.claims.len() > 1;
-            }
-            for (of, claim) in votes.claims.iter_mut().skip(1) {
-                let is_stray =
-                    |row: &Small<'_>| row.may_be_data() && Some(&row.table.name) != table;
-                let Some((_, row)) = rows().nth(*of) else { continue };
-                if is_stray(row) {
-                    *claim = claim.clone().doubted(MAY_BE_DATA);
-                }
-                // A table such as `hard_state` may have any further row beside the term.
-                if Some(&row.table.name) == table && row.has_borrowed_topic() {
-                    *claim = claim.clone().doubted("no key or field name confirms this");
-                }
-            }
+        votes.claims.push((term.at, term.claim.clone()));
+        if term.claim.vote.is_none() {
+            votes.add_separate_vote(rows, &term, context);
         }
         let guess = votes.claims.iter().find_map(|(at, claim)| {
-            let (words, place, why) =
-                (claim.words(), rows().nth(*at)?.1.words(), claim.doubt.as_ref()?);
-            let words = format!("raftlog reads {words} in {place}, but {why}");
+            let why = claim.doubt.as_ref()?;
+            let words =
+                format!("raftlog reads {} in {}, but {why}", claim.words(), rows.get(*at)?.words());
             let is_implausible = claim.is_implausible(context);
             Some(Doubt { is_implausible, ..Doubt::guess(Subject::Vote, words) })
         });
-        Votes { doubt: votes.doubt.take().or(guess), ..votes }
+        votes.doubt = votes.doubt.or(guess);
+        votes
     }
 
-    /// Adds the vote that has a record of its own, beside the `current` term.
-    fn add_vote(&mut self, rows: &[(usize, &Small<'_>)], current: u64, context: Context) {
-        let is_vote = |(_, row): &&(usize, &Small<'_>)| {
-            matches!(row.topic, Some(Topic::Vote | Topic::HardState))
-        };
-        let mut votes = rows.iter().filter(is_vote);
+    /// Looks for the vote in the other `rows`, because the row of the current `term` has none.
+    fn add_separate_vote(
+        &mut self,
+        rows: &[&RecordRow<'_>],
+        term: &TermRow<'_>,
+        mut context: Context,
+    ) {
+        // The types of redb, and a single byte, say nothing about the program's serialiser.
+        if term.row.is_encoded_by_program() && term.row.value.len() > 1 {
+            context.family =
+                term.claim.field(Role::CurrentTerm).and_then(Family::of).or(context.family);
+        }
+        // The vote may be from an earlier term.
+        context.term_min = 0;
+        let others = rows.iter().copied().enumerate().filter(|(at, _)| *at != term.at);
+        let mut named = Vec::from_iter(others.clone().filter(|(_, row)| row.is_named_for_vote()));
+        named.sort_by_key(|(_, row)| Reverse(Standing::of(row)));
+        self.add_named_vote(&named, term.claim.term.unwrap_or_default(), context);
+        // A group that has not voted may lack the named row that the other groups have.
+        if self.claims.len() == 1 && self.doubt.is_none() && !context.has_named_candidate {
+            let beside = others.filter(|(_, row)| row.table.name == term.row.table.name);
+            self.claims.extend(unnamed_vote(beside, context));
+            self.has_unnamed_vote = self.claims.len() > 1;
+        }
+        for (at, claim) in self.claims.iter_mut().skip(1) {
+            let Some(row) = rows.get(*at) else { continue };
+            let is_beside_term = row.table.name == term.row.table.name;
+            if !is_beside_term && row.may_be_data() {
+                *claim = claim.clone().doubted(MAY_BE_DATA);
+            }
+            // A table such as `hard_state` may have any further row beside the term.
+            if is_beside_term && row.has_borrowed_topic() {
+                *claim = claim.clone().doubted(NO_NAME);
+            }
+        }
+    }
+
+    /// Adds the likeliest of the `rows` that is named for a vote, and the row with the term of that vote.
+    fn add_named_vote(&mut self, rows: &[(usize, &RecordRow<'_>)], current: u64, context: Context) {
+        let mut votes = rows
+            .iter()
+            .filter(|(_, row)| matches!(row.topic, Some(Topic::Vote | Topic::HardState)));
         let Some((at, row)) = votes.next() else { return };
         let with_own_term = by_names(row, context)
-            .or_else(|| by_shape(row, context).filter(|it| it.term <= Some(current)));
+            .or_else(|| by_shape(row, context).filter(|claim| claim.term <= Some(current)));
         let claim = match (lone_vote(row, context), with_own_term) {
             (_, Some(named)) if named.has_names() && named.vote.is_some() => Some(named),
             (Some(lone), _) => Some(lone),
@@ -265,7 +292,8 @@ impl Votes {
         };
         let Some(mut claim) = claim.map(Claim::beside_current_term) else {
             let words = format!("raftlog cannot read the vote in {}", row.words());
-            return self.doubt = Some(Doubt::misfit(Subject::Vote, words));
+            self.doubt = Some(Doubt::misfit(Subject::Vote, words));
+            return;
         };
         if let Some((_, other)) = votes.find(|(_, other)| Standing::of(other) == Standing::of(row))
         {
@@ -288,10 +316,14 @@ impl Votes {
     }
 }
 
+// Reasons why a claim is only a guess.
+const NO_NAME: &str = "no key or field name confirms this";
+const FAR_ABOVE: &str = "that term is far above the terms of the entries";
 const LOOSE_NAME: &str = "that name may mean something else";
 const MAY_BE_DATA: &str = "that row may belong to the state machine";
 
-/// How far the place and the name of a row speak for it. The highest is the likeliest.
+/// How strongly the table and the name of a row suggest that it holds the term or the vote. The first
+/// field that differs decides, and the highest standing is the likeliest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Standing {
     is_no_data: bool,
@@ -302,7 +334,7 @@ struct Standing {
 }
 
 impl Standing {
-    fn of(row: &Small<'_>) -> Standing {
+    fn of(row: &RecordRow<'_>) -> Standing {
         Standing {
             is_no_data: !row.may_be_data(),
             has_exact_name: !row.has_loose_name(),
@@ -316,17 +348,21 @@ impl Standing {
 /// A row that may hold the current term, by its position among the rows.
 struct TermRow<'r> {
     at: usize,
-    row: &'r Small<'r>,
+    row: &'r RecordRow<'r>,
     claim: Claim,
 }
 
 /// The rows that are wanted and can be read as a term, the likeliest first.
 fn term_rows<'r>(
-    rows: &[&'r Small<'r>],
+    rows: &[&'r RecordRow<'r>],
     context: Context,
-    is_wanted: impl Fn(&Small<'_>) -> bool,
+    is_wanted: impl Fn(&RecordRow<'_>) -> bool,
 ) -> Vec<TermRow<'r>> {
-    let read = |(at, row): (usize, &'r Small<'r>)| {
+    let mut wanted =
+        Vec::from_iter(rows.iter().copied().enumerate().filter(|(_, row)| is_wanted(row)));
+    wanted.sort_by_key(|(_, row)| Reverse(Standing::of(row)));
+    let mut found = Vec::new();
+    for (at, row) in wanted.into_iter().take(TRIED_ROWS_MAX) {
         let claim = match row.topic {
             Some(Topic::VoteTerm) => None,
             Some(Topic::Term) => by_names(row, context)
@@ -334,30 +370,31 @@ fn term_rows<'r>(
                 .or_else(|| by_shape(row, context)),
             _ => by_names(row, context).or_else(|| by_shape(row, context)),
         };
-        claim.filter(|claim| claim.term.is_some()).map(|claim| TermRow { at, row, claim })
-    };
-    let mut wanted: Vec<_> =
-        rows.iter().copied().enumerate().filter(|(_, it)| is_wanted(it)).collect();
-    wanted.sort_by_key(|(_, row)| std::cmp::Reverse(Standing::of(row)));
-    let mut found: Vec<_> = wanted.into_iter().take(TRIED_ROWS_MAX).filter_map(read).collect();
-    found.sort_by_key(|it| (std::cmp::Reverse(Standing::of(it.row)), it.claim.doubt.is_some()));
+        if let Some(claim) = claim
+            && claim.term.is_some()
+        {
+            found.push(TermRow { at, row, claim });
+        }
+    }
+    found.sort_by_key(|term| (Reverse(Standing::of(term.row)), term.claim.doubt.is_some()));
     found
 }
 
-/// The position of the row with the current term, and its reading.
-fn current_term(rows: &[&Small<'_>], context: Context) -> Option<(usize, Claim)> {
+/// The row with the current term, and its reading.
+fn current_term<'r>(rows: &[&'r RecordRow<'r>], context: Context) -> Option<TermRow<'r>> {
     let mut found = term_rows(rows, context, |row| row.is_named_for_vote());
-    if found.iter().all(|it| it.claim.is_implausible(context)) {
+    if found.iter().all(|term| term.claim.is_implausible(context)) {
         // A term that is too low for the log is wrong, but still the term.
-        let low = term_rows(rows, Context { term_min: 1, ..context }, |it| it.is_named_for_vote());
-        found.splice(..0, low.into_iter().filter(|it| it.claim.doubt.is_none()));
-        found.dedup_by_key(|it| it.at);
+        let low =
+            term_rows(rows, Context { term_min: 1, ..context }, |row| row.is_named_for_vote());
+        found.splice(..0, low.into_iter().filter(|term| term.claim.doubt.is_none()));
+        found.dedup_by_key(|term| term.at);
     }
-    if found.iter().all(|it| it.row.may_be_data()) {
+    if found.iter().all(|term| term.row.may_be_data()) {
         let mut unnamed = term_rows(rows, context, |row| row.is_unexplained() && !row.is_blank());
         for TermRow { claim, .. } in &mut unnamed {
             if claim.vote.is_none() || !claim.has_names() {
-                *claim = claim.clone().doubted("no key or field name confirms this");
+                *claim = claim.clone().doubted(NO_NAME);
             }
         }
         found.splice(..0, unnamed);
@@ -369,67 +406,75 @@ fn current_term(rows: &[&Small<'_>], context: Context) -> Option<(usize, Claim)>
         let is_later = other.claim.term > claim.term && other.claim.has_names();
         is_as_good || is_later && !other.row.may_be_data()
     };
-    let has_state_elsewhere = || rows.iter().any(|it| it.is_unexplained() && !it.is_blank());
+    let has_state_elsewhere = || rows.iter().any(|row| row.is_unexplained() && !row.is_blank());
     let claim = match others.iter().find(is_rival) {
         Some(rival) => claim.clone().doubted(format!("{} is also plausible", rival.row.words())),
         None if row.has_loose_name() => claim.clone().doubted(LOOSE_NAME),
         None if row.may_be_data() && has_state_elsewhere() => claim.clone().doubted(MAY_BE_DATA),
         None => claim.clone(),
     };
-    Some((*at, claim))
+    Some(TermRow { at: *at, row, claim })
 }
 
 /// Guesses that the only row `beside` the term whose name says nothing is the vote.
 fn unnamed_vote<'r>(
-    beside: impl Iterator<Item = (usize, &'r Small<'r>)>,
+    beside: impl Iterator<Item = (usize, &'r RecordRow<'r>)>,
     context: Context,
 ) -> Option<(usize, Claim)> {
     let mut unnamed = beside.filter(|(_, row)| row.topic.is_none() && !row.is_blank());
     let ((at, row), None) = (unnamed.next()?, unnamed.next()) else { return None };
-    let is_own_id = Words::of(row.name.as_bytes()).says_node();
-    let claim = lone_vote(row, context).filter(|_| row.is_in_record_table && !is_own_id)?;
-    Some((at, claim.doubted("no key or field name confirms this")))
-}
-
-/// The parses in the family of the entries, if there are any. A number in digits is always one.
-fn in_family<T>(mut all: Vec<(Family, T)>, context: Context) -> Vec<(Family, T)> {
-    let is_own = |family: Family| match (context.family, family) {
-        (Some(Family::Varint), Family::Bincode) => true,
-        (own, _) => own == Some(family),
-    };
-    if all.iter().any(|(family, _)| is_own(*family)) {
-        all.retain(|(family, _)| is_own(*family) || *family == Family::Tree(Syntax::Json));
+    if !row.is_in_record_table || row.is_own_id() {
+        return None;
     }
-    all.sort_by_key(|(family, _)| {
-        (*family != Family::Tree(Syntax::Json), matches!(family, Family::Tree(_)), *family)
-    });
-    all
+    Some((at, lone_vote(row, context)?.doubted(NO_NAME)))
 }
 
-/// The items that fill a record alone, the likeliest first.
+/// Keeps the `readings` in the family of the entries, if there are any, and sorts them by family.
+/// Readings in JSON always remain and come first, because any program may write a number in digits.
+fn prefer_family<T>(
+    readings: &mut Vec<T>,
+    of_entries: Option<Family>,
+    family_of: fn(&T) -> Family,
+) {
+    const JSON: Family = Family::Tree(Syntax::Json);
+    let is_own = |family| {
+        of_entries == Some(family)
+            || of_entries == Some(Family::Varint) && family == Family::Bincode
+    };
+    if readings.iter().map(family_of).any(is_own) {
+        readings.retain(|reading| is_own(family_of(reading)) || family_of(reading) == JSON);
+    }
+    readings.sort_by_key(|reading| {
+        let family = family_of(reading);
+        (family != JSON, matches!(family, Family::Tree(_)), family)
+    });
+}
+
+/// The wanted readings of a record as a single value, the likeliest first. `family` is that of the entries.
 pub fn lone_items(
-    row: &Small<'_>,
-    context: Context,
+    row: &RecordRow<'_>,
+    family: Option<Family>,
     is_wanted: impl Fn(&Item) -> bool,
 ) -> Vec<Item> {
-    let only = |parse: Parse| {
-        let [item] = <[Item; 1]>::try_from(parse.items).ok()?;
+    let mut parses = lone_parses(row);
+    parses.retain(|parse| {
+        let [item] = &parse.items[..] else { return false };
         // `option` reads the same bytes, and also a record without a value.
         let is_like_option = item.field.steps.contains(&Step::Some) && !item.is_optional;
-        (!is_like_option && is_wanted(&item)).then_some((parse.family, item))
-    };
-    let all = in_family(lone_parses(row).into_iter().filter_map(only).collect(), context);
-    all.into_iter().map(|(_, item)| item).collect()
+        !is_like_option && is_wanted(item)
+    });
+    prefer_family(&mut parses, family, |parse| parse.family);
+    parses.into_iter().flat_map(|parse| parse.items).collect()
 }
 
 /// Reads a record that holds nothing but a term.
-fn lone_term(row: &Small<'_>, context: Context) -> Option<Claim> {
+fn lone_term(row: &RecordRow<'_>, context: Context) -> Option<Claim> {
     let is_typed = !row.is_encoded_by_program();
     // A lone number that is too low for the log is wrong, but still the term.
     let term_min = if is_typed { 0 } else { context.term_min };
     let is_term =
         |item: &Item| item.counter().is_some_and(|term| (term_min..TERM_END).contains(&term));
-    let mut all = lone_items(row, context, is_term);
+    let mut all = lone_items(row, context.family, is_term);
     let is_near = |item: &Item| item.counter().is_some_and(|term| context.may_have_reached(term));
     let is_far = !is_typed && !all.iter().any(is_near);
     all.retain(|item| is_far || is_typed || is_near(item));
@@ -441,24 +486,27 @@ fn lone_term(row: &Small<'_>, context: Context) -> Option<Claim> {
     let is_json = Family::of(&best.field) == Some(Family::Tree(Syntax::Json))
         && (has_no_single_bytes || context.term_near.is_some_and(|near| near < 10));
     // The number 0 does not show its byte order.
-    let rival = all.iter().find(|it| {
-        it.value != best.value && !is_json || it.width().is_some() && it.field != best.field
+    let rival = all.iter().find(|other| {
+        other.value != best.value && !is_json
+            || other.width().is_some() && other.field != best.field
     });
     Some(match rival {
-        Some(rival) => claim.doubted(format!(
-            "another encoding would give {} (`{}` in a layout file)",
-            value_words(&rival.value),
-            rival.field
-        )),
+        Some(rival) => claim.doubted(other_encoding(rival)),
         None if is_far => claim.doubted(FAR_ABOVE),
         None => claim,
     })
 }
 
-const FAR_ABOVE: &str = "that term is far above the terms of the entries";
+fn other_encoding(rival: &Item) -> String {
+    format!(
+        "another encoding would give {} (`{}` in a layout file)",
+        value_words(&rival.value),
+        rival.field
+    )
+}
 
-/// Reads a record that holds a candidate, but no term.
-fn lone_vote(row: &Small<'_>, context: Context) -> Option<Claim> {
+/// Reads a record that holds the node that was voted for, but no term.
+fn lone_vote(row: &RecordRow<'_>, context: Context) -> Option<Claim> {
     let vote = |item: &Item| Claim::default().with_vote(&item.field, &item.value);
     if let [Parse { family: Family::Typed, items, .. }] = &parses(row)[..] {
         // Beside a name, a number is not the candidate. It may be the term of the vote, but a vote that
@@ -470,43 +518,36 @@ fn lone_vote(row: &Small<'_>, context: Context) -> Option<Claim> {
             _ => None,
         };
     }
-    let mut all = lone_items(row, context, |_| true);
+    let mut all = lone_items(row, context.family, |_| true);
     let is_bare = |item: &Item| item.form() == Some(Form::Rest);
     if row.value.is_empty() || is_text(&row.value) || is_binary_id(&row.value) {
         // Text is a name, unless it is JSON or begins with its length. A single letter may be a number.
-        let is_json = |item: &Item| Family::of(&item.field) == Some(Family::Tree(Syntax::Json));
-        let has_length = |item: &Item| matches!(item.form(), Some(Form::Text(_)));
-        let is_in_family = |item: &Item| {
-            let is_framed = matches!(context.family, Some(Family::Tree(_))) || row.value.len() == 1;
-            is_framed && Family::of(&item.field) == context.family
-        };
-        let has_tag = |item: &Item| item.is_optional && !is_bare(item);
-        all.retain(|item| is_json(item) || has_length(item) || is_in_family(item) || has_tag(item));
+        let is_framed = matches!(context.family, Some(Family::Tree(_))) || row.value.len() == 1;
+        all.retain(|reading| {
+            let family = Family::of(&reading.field);
+            let is_json = family == Some(Family::Tree(Syntax::Json));
+            let has_length = matches!(reading.form(), Some(Form::Text(_)));
+            let has_tag = reading.is_optional && !is_bare(reading);
+            is_json || has_length || has_tag || is_framed && family == context.family
+        });
         if all.is_empty() {
             let rest = Field::from(vec![Step::Plain(Form::Rest)]);
             return Some(
                 Claim::default().with_vote(&rest, &rest.read(&row.of, &row.value)?.into_owned()),
             );
         }
-    } else if all.iter().any(|item| !is_bare(item)) {
-        all.retain(|item| !is_bare(item));
+    } else {
+        prefer(&mut all, |reading| !is_bare(reading));
     }
     // Of the two byte orders, the one with a small number is the program's.
-    let is_small = |item: &Item| item.value.as_u64().is_none_or(|id| id < TERM_END);
-    if all.iter().any(is_small) {
-        all.retain(is_small);
-    }
+    prefer(&mut all, |reading| reading.value.as_u64().is_none_or(|id| id < TERM_END));
     all.sort_by_key(|item| (!item.is_optional, item.width().is_some_and(|width| width < 4)));
     let best = all.first()?;
-    let is_rival = |it: &&Item| {
-        it.value != best.value && (best.value != Value::None || it.value != Value::Number(0))
+    let is_rival = |other: &&Item| {
+        other.value != best.value && (best.value != Value::None || other.value != Value::Number(0))
     };
     Some(match all.iter().find(is_rival) {
-        Some(rival) => vote(best).doubted(format!(
-            "another encoding would give {} (`{}` in a layout file)",
-            value_words(&rival.value),
-            rival.field
-        )),
+        Some(rival) => vote(best).doubted(other_encoding(rival)),
         None => vote(best).doubting_zero(),
     })
 }

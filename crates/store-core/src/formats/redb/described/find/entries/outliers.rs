@@ -1,7 +1,11 @@
 //! Finds the few damaged rows that hide the index or the term from the search.
 //!
+//! If no field equals the index in every row, or the term is not convincing, this module looks for a
+//! field that fits all but a few rows. Those rows are the outliers.
+//!
 //! A number in the commands also fits nearly all rows, because blank entries and memberships are rare.
-//! If it were taken for the index or the term, a healthy log would be reported as damaged.
+//! If it were taken for the index or the term, a healthy log would be reported as damaged. So such a
+//! field has to pass further tests.
 
 use super::{Located, Numbers, PROBED_ROWS, Rows, USUAL_TERM_END, last_name, range_of, width};
 use crate::formats::redb::described::field::{Field, Step};
@@ -36,7 +40,8 @@ impl Terms {
             for run in group.chunk_by(|one, next| term(one) == term(next)) {
                 let own = run.first().and_then(term);
                 // Where the term falls, the shorter run is the wrong one.
-                while let Some((_, wrong)) = kept.pop_if(|it| it.0 > own && it.1.len() < run.len())
+                while let Some((_, wrong)) =
+                    kept.pop_if(|(before, rows)| *before > own && rows.len() < run.len())
                 {
                     found.outliers.extend(wrong.iter().map(|(index, _)| index));
                 }
@@ -88,16 +93,17 @@ impl Numbers {
         let probes = rows.probes();
         let mut fields = Vec::from_iter(&self.all);
         // The end of a row is in its command, or in the head of a blank entry.
-        fields.retain(|it| !it.steps.iter().any(|step| matches!(step, Step::End(_))));
-        fields.retain(|it| last_name(it).as_ref().is_none_or(has_name));
-        fields
-            .retain(|it| probes.iter().filter(|row| !fits(it, row)).nth(PROBED_ROWS / 3).is_none());
+        fields.retain(|field| !field.steps.iter().any(|step| matches!(step, Step::End(_))));
+        fields.retain(|field| last_name(field).as_ref().is_none_or(has_name));
+        fields.retain(|field| {
+            probes.iter().filter(|row| !fits(field, row)).nth(PROBED_ROWS / 3).is_none()
+        });
         if self.all_rows_have_head(located) {
             // A row that ends early is a blank entry.
-            fields.retain(|it| it.is_named() || rows.values(it).is_some());
+            fields.retain(|field| field.is_named() || rows.values(field).is_some());
         } else {
             // If the newest rows all fail, the application has changed its encoding.
-            fields.retain(|it| rows.all().rev().take(2).any(|row| fits(it, row)));
+            fields.retain(|field| rows.all().rev().take(2).any(|row| fits(field, row)));
         }
         fields
     }
@@ -107,11 +113,12 @@ impl Numbers {
             return None;
         }
         let fits = |field: &Field, row: &Sampled| rows.is_index(field, row);
-        let misses =
-            |field| Vec::from_iter(rows.all().filter(|it| !fits(field, it)).map(|it| it.0));
+        let misses = |field| {
+            Vec::from_iter(rows.all().filter(|row| !fits(field, row)).map(|(index, _)| *index))
+        };
         let fields = self.mostly_fitting(rows, located, Words::says_index, fits);
         let fewest = fields.into_iter().map(misses).min_by_key(Vec::len);
-        fewest.filter(|it| it.len() <= (rows.len() / ROWS_PER_OUTLIER).max(1))
+        fewest.filter(|misses| misses.len() <= (rows.len() / ROWS_PER_OUTLIER).max(1))
     }
 
     fn wrong_terms(
@@ -133,12 +140,13 @@ impl Numbers {
         // A term stands before the command: at the beginning, before another constant, or by the index.
         let range = |field: &Field| rows.all().find_map(|(_, row)| range_of(field, row));
         let start_max = match &located.term {
-            Some(term) => range(term).map_or(0, |it| it.start),
-            None => self.indexes.first().and_then(range).map_or(0, |it| it.end),
+            Some(term) => range(term).map_or(0, |place| place.start),
+            None => self.indexes.first().and_then(range).map_or(0, |place| place.end),
         };
-        let as_terms = |field: &Field| {
+        let mut readings = Vec::new();
+        for field in self.mostly_fitting(rows, located, Words::says_term, fits) {
             let terms = Terms::read(rows, field, max);
-            let is_in_head = range(field).is_none_or(|it| it.start <= start_max);
+            let is_in_head = range(field).is_none_or(|place| place.start <= start_max);
             let is_likely =
                 is_in_head || terms.highest == current && self.all_rows_have_head(located);
             // The kind of an entry is a narrow number that is the same in nearly all rows.
@@ -151,12 +159,11 @@ impl Numbers {
                 .zip(terms.highest)
                 .is_some_and(|(current, highest)| current - highest > IDLE_TERMS_MAX);
             let may_be_any_byte = width(field).is_none() && range(field).is_some() && is_far_below;
-            (is_likely && is_better && are_few && !may_be_any_byte).then_some(terms)
-        };
-        let all = self
-            .mostly_fitting(rows, located, Words::says_term, fits)
-            .into_iter()
-            .filter_map(as_terms);
-        all.min_by_key(|it| (!it.rises, it.outliers.len())).map(|it| it.outliers)
+            if is_likely && is_better && are_few && !may_be_any_byte {
+                readings.push(terms);
+            }
+        }
+        let best = readings.into_iter().min_by_key(|terms| (!terms.rises, terms.outliers.len()))?;
+        Some(best.outliers)
     }
 }
