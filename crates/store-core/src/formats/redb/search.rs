@@ -1,14 +1,29 @@
-//! The search for the Raft log among the tables of a redb file. Every command that opens a file uses it.
+//! Finds the Raft log among the tables of a redb file. Every command that opens a file uses it.
 //!
-//! A candidate reads the log either with a named codec (`named`) or by a layout (`described::find`).
-//! `rank` scores both kinds by the same conditions, and the best candidate is used. Named codecs are
-//! tried first, because they need only the first and last rows of a table. If one has the highest
-//! possible rank, no layout can beat it and the search ends there.
+//! A log has *entries*, and *records* such as the current term, the vote and the *purge mark*, which
+//! identifies the last entry that was removed. A file can hold several logs, called *groups*. There are
+//! two searches:
 //!
-//! `projects` tests the tables of known projects, `sample` the rows of a table, and `records` the tables
-//! for the term and the vote. `groups` and `names` combine tables into the groups of one store, and
-//! `unknown` tells another encoding from damage. The options of the user only narrow the candidates.
+//! - The *codec search* (`named`) decodes rows with the *named codecs*, the encodings that raftlog
+//!   knows. It is quick, and a codec understands whole entries.
+//! - The *layout search* (`described::find`) needs no known encoding. It derives a *layout*, which only
+//!   says where index, term, vote and similar numbers are. Parts of a layout may be guesses.
+//!
+//! [`search`] combines them:
+//!
+//! 1. If the options contain a layout, or the tables that a FastLog has recorded (`recorded`), neither
+//!    search runs. Other options narrow the searches.
+//! 2. Otherwise the codec search runs first.
+//! 3. If it finds no log, or refuses one as an unknown encoding, the layout search is the fallback,
+//!    unless the options rule that out ([`Hint::after`]). If the layout search finds no log either, the
+//!    error of the codec search is returned. After any other error of the codec search, such as two
+//!    logs in one file, the layout search does not run.
+//! 4. If it finds a log, `rank` rates how well the codec reads the vote, the purge mark and the commit
+//!    index. If the codec misses nothing, or the user has chosen it, the search ends.
+//! 5. Otherwise the layout search runs as a challenger, on the log tables that the codec search has
+//!    found. The layout wins only if it has the same groups and a strictly higher rank.
 
+mod group_tables;
 mod groups;
 mod named;
 mod names;
@@ -33,11 +48,11 @@ use crate::formats::redb::described::{ConfirmedLayout, DescribedLog, Hint, Readi
 use crate::formats::redb::entries::{EntryWalk, bounds};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::{AssignedTables, GroupTables};
-use crate::formats::redb::search::rank::NamedCandidate;
 use crate::formats::redb::stable;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::Words;
 use raftlog_model::{Finding, GroupId, IndexRange, LogState};
+use rank::NamedCandidate;
 
 /// The log of a file.
 pub enum Log {
@@ -105,7 +120,8 @@ impl Log {
 /// Finds the log among `tables`, unless `given` already determines how to read it.
 ///
 /// # Errors
-/// Those of [`search_named`], and `Refused` for a layout that does not fit this file.
+/// Those of [`search_named`], `Ambiguous` if the layout search finds two logs as the fallback, and
+/// `Refused` for a layout that does not fit this file.
 pub fn search(pages: &Pages, tables: &[Table], given: &RedbSchema) -> Result<Log, StoreError> {
     if let Some(reading) = Reading::in_schema(given) {
         return Log::described(pages, tables, reading);
@@ -114,27 +130,43 @@ pub fn search(pages: &Pages, tables: &[Table], given: &RedbSchema) -> Result<Log
         let (assigned, others) = assign(pages, tables, schema, layout)?;
         return Ok(Log::named(AssignedTables { others, ..assigned }));
     }
-    let named = match search_named(pages, tables, given) {
-        Ok(assigned) => NamedCandidate::new(pages, tables, assigned, given)?,
+    match search_named(pages, tables, given) {
+        Ok(assigned) => better_of_codec_and_layout(pages, tables, assigned, given),
         Err(error) => {
             let Some(hint) = Hint::after(&error, tables, given) else { return Err(error) };
-            let found = DescribedLog::find(pages, tables, &hint)?;
-            return found.map(|log| Log::Described(Box::new(log))).ok_or(error);
+            DescribedLog::find(pages, tables, &hint)?
+                .map(|log| Log::Described(Box::new(log)))
+                .ok_or(error)
         }
-    };
+    }
+}
+
+/// Returns the log that the codec search has found, unless a layout reads its records better.
+fn better_of_codec_and_layout(
+    pages: &Pages,
+    tables: &[Table],
+    assigned: AssignedTables,
+    given: &RedbSchema,
+) -> Result<Log, StoreError> {
+    let named = NamedCandidate::new(pages, tables, assigned, given)?;
     if named.is_unbeatable() {
         return Ok(named.into_log());
     }
     match DescribedLog::find(pages, tables, &Hint::of(&named.assigned)) {
         Ok(Some(log)) if named.loses_to(&log) => Ok(Log::Described(Box::new(log))),
         Err(error @ StoreError::Io(_)) => Err(error),
+        // The codec can read the log, so it does not matter if the layout search fails.
         Ok(_) | Err(_) => Ok(named.into_log()),
     }
 }
 
-/// Like [`search`], for a single file that is expected to hold a log. In such a file, a HardState of
-/// raft-rs proves that the table which contains it is an empty log. The same does not hold for a file
-/// next to another log, because that file may contain only the records of the other log.
+/// Like [`search`], for a single file that is expected to hold a log. It also accepts two kinds of
+/// empty log for which `search` fails:
+///
+/// - The user's layout is refused, because the node has deleted the tables of all its groups.
+/// - Without options no log is found, but the only table that may be a log has a HardState of raft-rs.
+///   This log is accepted only as a layout with doubts. In a file next to another log, the HardState
+///   would prove nothing, because that file may contain only the records of the other log.
 pub fn search_alone(
     pages: &Pages,
     tables: &[Table],
@@ -200,14 +232,15 @@ pub fn state_of(
     tables: &GroupTables,
 ) -> Result<(LogState, Vec<Finding>), StoreError> {
     let schema = assigned.schema;
-    let (stable, faults) =
-        stable::read(pages, &tables.record_tables, (group, schema.codec), PageBuffer::default())?;
+    let codec = schema.codec;
+    let buffer = PageBuffer::default();
+    let (stable, faults) = stable::read(pages, &tables.record_tables, (group, codec), buffer)?;
     let mut state = LogState {
         stable,
         bounds: bounds(pages, tables.log.as_ref())?,
         schema: Some(schema.name().to_owned()),
         ..LogState::default()
     };
-    stable::interpret(&mut state, schema.codec, &assigned.layout.confs);
+    stable::interpret(&mut state, codec, &assigned.layout.confs);
     Ok((state, faults))
 }

@@ -1,30 +1,39 @@
-//! Finds the candidate that reads a log with a named codec: the tables whose values decode as entries
-//! with the row key as their index. The name of a table alone proves nothing.
+//! The codec search: finds the tables whose values a named codec decodes as entries with the row key as
+//! their index. The name of a table alone does not make its rows entries.
+//!
+//! Without options, it takes these steps. With options, `given` replaces the first three.
+//!
+//! 1. Test whether the tables are those of a known project (`projects`).
+//! 2. Sample every other table in every codec (`sample`), and keep the proven logs ([`File::examine`]).
+//!    Without such a log, the project is the result, or else empty tables whose records show the codec.
+//! 3. The proven logs must be the groups of one store (`group_tables`, `names`), or the file is
+//!    ambiguous. Find the tables with their records (`records`).
+//! 4. Refuse a log that is only partly in the codec, which leaves it to the layout search (`unknown`).
+//!    If groups share tables, find these groups (`groups`).
+
+mod given;
 
 use std::collections::BTreeSet;
 
-use crate::api::{Names, RedbSchema, StoreError};
+use super::group_tables::{Encoded, KnownGroups};
+use super::names::unnamed_table;
+use super::projects::{Evidence, best_project, confirm};
+use super::records::{File, as_record_tables};
+use super::sample::{ENOUGH_ROWS, as_log, proving_samples, sample_rows};
+use super::unknown::{refuse_partly_unknown, refuse_unknown_records, settle_look_alike};
+use super::{several_logs, split_groups};
+use crate::api::{RedbSchema, StoreError};
 use crate::codec::{Flavor, ValueCodec};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::described::is_one_record;
-use crate::formats::redb::layout::{KeyForm, Layout, LogTables, RecordTables, ValueForm};
+use crate::formats::redb::layout::{Layout, LogTables};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::{AssignedTables, log_not_found_error};
 use crate::formats::redb::schemas;
-use crate::formats::redb::search::groups::{KnownGroups, split_groups};
-use crate::formats::redb::search::names::{only, unnamed_table};
-use crate::formats::redb::search::projects::{Evidence, best_project, confirm};
-use crate::formats::redb::search::records::{File, as_record_tables};
-use crate::formats::redb::search::sample::{ENOUGH_ROWS, as_log, proving_samples, sample_rows};
-use crate::formats::redb::search::several_logs;
-use crate::formats::redb::search::unknown::{
-    encoding_words, refuse_partly_unknown, refuse_unknown_records, settle_look_alike,
-};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::Words;
-use raftlog_model::GroupId;
 
-/// The search without layouts, for a caller that needs a named codec.
+/// Runs the codec search alone. A caller that can also use a layout calls [`super::search`].
 ///
 /// # Errors
 /// `NotFound` if there is no log, `Ambiguous` if there is more than one, `Unsupported` if the
@@ -58,9 +67,6 @@ pub fn search_named(
     Ok(assigned)
 }
 
-/// A table and the encoding of its entries.
-type Encoded<'t> = (&'t Table, ValueCodec);
-
 /// The encoding in which the rows of a table decode as entries.
 enum Decoded {
     /// The table is a log.
@@ -93,7 +99,7 @@ impl<'f> File<'f> {
             (sample.rows - sample.entries, *codec == ValueCodec::Protobuf(Flavor::Raftpb))
         });
         for (codec, sample) in &weak {
-            if self.confirms((table, *codec), sample.term)? {
+            if self.confirms(table, *codec, sample.term)? {
                 return Ok(Some(Decoded::Proven(*codec)));
             }
         }
@@ -142,6 +148,7 @@ impl<'f> File<'f> {
                 return confirm(self.pages, self.tables, project);
             }
         } else if has_contents && project_has_log {
+            // The file has both the log of the project and another log.
             let project_logs = project.logs().map(|(_, log)| (&log.table, codec));
             let all_logs: Vec<_> = project_logs.chain(logs.iter().copied()).collect();
             return Err(self.several(&all_logs));
@@ -184,12 +191,10 @@ impl<'f> File<'f> {
     /// The tables for entries, if they are all empty and the records are those of raft-rs.
     fn empty_logs_of_raft_rs(&mut self) -> Result<Vec<Encoded<'f>>, StoreError> {
         let codec = ValueCodec::Protobuf(Flavor::Eraftpb);
-        let is_for_entries = |table: &&Table| Words::of(table.name.as_bytes()).names_entries();
-        let logs =
-            Vec::from_iter(self.tables.iter().filter(is_for_entries).map(|table| (table, codec)));
-        let is_empty_log =
-            |table: &Table| table.definition.rows == 0 && as_log(table, codec).is_some();
-        if logs.is_empty() || !logs.iter().all(|(table, _)| is_empty_log(table)) {
+        let logs = self.empty_log_tables(codec);
+        let for_entries =
+            self.tables.iter().filter(|table| Words::of(table.name.as_bytes()).names_entries());
+        if logs.is_empty() || logs.len() < for_entries.count() {
             return Ok(Vec::new());
         }
         for table in self.tables {
@@ -216,7 +221,8 @@ impl<'f> File<'f> {
             let group = names.group(&table.name);
             let is_proven = proven.contains(&*table.name);
             // A table whose name fits the pattern, but whose rows are not entries, is not part of the log.
-            let is_doubtful = group.is_some() && !is_proven && !known_groups.has(&names, table);
+            let is_doubtful =
+                group.is_some() && !is_proven && !known_groups.has(&names, &table.name);
             if is_doubtful && let Some(log) = as_log(table, codec) {
                 let sample = sample_rows(self.pages, &log, &buffer)?;
                 if sample.rows > 0 && sample.entries == 0 {
@@ -232,7 +238,7 @@ impl<'f> File<'f> {
             }
             own.push(table.clone());
         }
-        let confs = self.record_tables(codec, (&names, &groups))?;
+        let confs = self.record_tables(codec, &names, &groups)?;
         // If the unnamed group has records, the layout needs the name of its log even if that is absent.
         if confs
             .iter()
@@ -252,228 +258,5 @@ impl<'f> File<'f> {
             format!("{}: looks like a log in {}", table.describe(), codec.as_str())
         };
         several_logs(self.pages, logs.iter().map(describe).collect())
-    }
-
-    /// Finds the log that the options name. What they leave out follows from the contents.
-    fn as_given(&mut self, given: &RedbSchema) -> Result<AssignedTables, StoreError> {
-        let named = given.schema.as_deref().and_then(schemas::named);
-        // A schema that is not `known` only specifies an encoding, and no tables.
-        let project = named.filter(|schema| schema.known);
-        let mut codec =
-            given.codec.or(named.filter(|schema| !schema.known).map(|schema| schema.codec));
-        let mut names =
-            given.group_pattern.as_deref().or(given.logs_table.as_deref()).map(Names::of_pattern);
-        match (&names, project, codec) {
-            (Some(names), None, None) => codec = self.codec_of(names)?,
-            (None, None, Some(codec)) => names = self.names_in(codec)?,
-            _ => {}
-        }
-        let (schema, mut layout) = if names.is_none() && project.is_none() && codec.is_none() {
-            self.by_contents().map(|found| (found.schema, found.layout))?
-        } else {
-            let schema = codec.map(schemas::of_codec).or(project).unwrap_or_else(schemas::default);
-            let mut layout = project.unwrap_or(schema).layout.clone();
-            layout.logs.names = names.unwrap_or(layout.logs.names);
-            (schema, self.with_log_types(schema, layout)?)
-        };
-        if let Some(name) = &given.conf_table {
-            layout.confs = vec![self.named_records(name)?].into();
-        } else if project.is_none() && !std::ptr::eq(schema, schemas::default()) {
-            layout.confs = self.records_of(schema.codec, &layout.logs.names)?.into();
-        }
-        let assigned = AssignedTables::new(schema, layout, self.tables);
-        self.refuse_rows_without_entries(&assigned)?;
-        Ok(assigned)
-    }
-
-    /// Fails if the log tables have rows, but no sampled row is an entry. A wrong option is then more
-    /// likely than a damaged file.
-    fn refuse_rows_without_entries(&self, assigned: &AssignedTables) -> Result<(), StoreError> {
-        let schema = assigned.schema;
-        if schema.codec == ValueCodec::Raw {
-            return Ok(());
-        }
-        let buffer = PageBuffer::default();
-        let mut has_rows = false;
-        for (_, log) in assigned.logs() {
-            let sample = sample_rows(self.pages, log, &buffer)?;
-            if sample.entries > 0 {
-                return Ok(());
-            }
-            has_rows |= sample.rows > 0;
-        }
-        if !has_rows {
-            return Ok(());
-        }
-        Err(self.not_found(format!(
-            "no row of the table {} decodes in {} as an entry whose index matches its key",
-            shown(&assigned.layout.logs.names),
-            encoding_words(schema.codec)
-        )))
-    }
-
-    /// `layout` with the types that its log table has in the file.
-    fn with_log_types(
-        &mut self,
-        schema: &schemas::Schema,
-        mut layout: Layout,
-    ) -> Result<Layout, StoreError> {
-        let Some(table) = self.table_named(&layout.logs.names) else {
-            // A node that has only voted may lack its log table. A mistyped name must not give an
-            // empty log, so the contents have to lead to the same name.
-            return match self.by_contents() {
-                Ok(found)
-                    if std::ptr::eq(found.schema, schema) && found.layout.logs == layout.logs =>
-                {
-                    Ok(found.layout)
-                }
-                Err(error @ StoreError::Io(_)) => Err(error),
-                _ => {
-                    Err(self.not_found(format!("no table is named {}", shown(&layout.logs.names))))
-                }
-            };
-        };
-        let log = as_log(table, schema.codec).ok_or_else(|| {
-            let expected = "a log with numbers or bytes as keys, and bytes or text as values";
-            self.not_found(format!("expected {expected}, found {}", table.describe()))
-        })?;
-        layout.logs.key = log.key;
-        layout.logs.value = log.value;
-        Ok(layout)
-    }
-
-    /// The first table that has one of these names.
-    fn table_named(&self, names: &Names) -> Option<&'f Table> {
-        self.tables.iter().find(|table| names.group(&table.name).is_some())
-    }
-
-    /// The table that the operator named for votes and terms.
-    fn named_records(&self, name: &str) -> Result<RecordTables, StoreError> {
-        let names = Names::of_pattern(name);
-        let table = self.table_named(&names);
-        let table = table.ok_or_else(|| self.not_found(format!("no table is named {name:?}")))?;
-        let (key, value) = KeyForm::of(table).zip(ValueForm::of(table)).ok_or_else(|| {
-            let expected = "key and value types that can hold votes and terms";
-            self.not_found(format!("expected {expected}, found {}", table.describe()))
-        })?;
-        // In known projects, a table with one record per group holds the vote and has this label.
-        let label = if matches!(key, KeyForm::Unit | KeyForm::Group) { "ballot" } else { "" };
-        Ok(RecordTables { names, key, value, label: label.into() })
-    }
-
-    /// The record tables of the logs called `names`: those of a known project with the same log
-    /// tables, or else those that their contents show.
-    fn records_of(
-        &mut self,
-        codec: ValueCodec,
-        names: &Names,
-    ) -> Result<Vec<RecordTables>, StoreError> {
-        for project in schemas::KNOWN.iter().filter(|project| project.codec == codec) {
-            let in_file = |records| self.records_like(records, &project.layout.logs.names, names);
-            let found: Vec<RecordTables> =
-                project.layout.confs.iter().filter_map(in_file).collect();
-            if !found.is_empty() {
-                return Ok(found);
-            }
-        }
-        // If the operator has named the table of one group, only its own records belong to the log.
-        let only_log = if single_name(names).is_some() { self.table_named(names) } else { None };
-        let (all_names, group) = match only_log {
-            Some(log) => {
-                let all = self.names_of_only_log(log, codec)?;
-                let group = if all.around.is_some() { all.group(&log.name) } else { None };
-                (all, group)
-            }
-            None => (names.clone(), None),
-        };
-        let logs = self.tables.iter().filter(|table| as_record_tables(table).is_none());
-        let groups: Vec<GroupId> = logs.filter_map(|table| all_names.group(&table.name)).collect();
-        let of_group = |records: RecordTables| match (&group, &records.names.around) {
-            (Some(group), Some(_)) => {
-                Some(RecordTables { names: only(&records.names.table(group)?), ..records })
-            }
-            _ => Some(records),
-        };
-        Ok(self
-            .record_tables(codec, (&all_names, &groups))?
-            .into_iter()
-            .filter_map(of_group)
-            .collect())
-    }
-
-    /// The tables in this file that correspond to the `records` of a known project. The project calls its
-    /// logs `project_logs`, and `logs` are either the same names or the name of one group's table.
-    fn records_like(
-        &self,
-        records: &RecordTables,
-        project_logs: &Names,
-        logs: &Names,
-    ) -> Option<RecordTables> {
-        let names = if logs == project_logs {
-            records.names.clone()
-        } else {
-            let group = project_logs.group(single_name(logs)?)?;
-            only(&records.names.table(&group)?)
-        };
-        let table = self.table_named(&names)?;
-        let key = KeyForm::of(table)?;
-        let value = ValueForm::of(table)?;
-        if !key.is_like(records.key) {
-            return None;
-        }
-        Some(RecordTables { names, key, value, ..records.clone() })
-    }
-
-    /// The encoding of the first table that has one of these names and contains an entry.
-    fn codec_of(&mut self, names: &Names) -> Result<Option<ValueCodec>, StoreError> {
-        let buffer = PageBuffer::default();
-        for table in self.tables.iter().filter(|table| names.group(&table.name).is_some()) {
-            if let Some(Decoded::Proven(codec) | Decoded::Unproven(codec)) =
-                self.examine(table, &buffer)?
-            {
-                return Ok(Some(codec));
-            }
-        }
-        Ok(None)
-    }
-
-    /// The names of the tables in which most of the sampled rows are entries in `codec`. Every table
-    /// fits the raw encoding, so there the names of the tables decide.
-    fn names_in(&mut self, codec: ValueCodec) -> Result<Option<Names>, StoreError> {
-        let mut logs = Vec::new();
-        let buffer = PageBuffer::default();
-        let may_be_log = |table: &&Table| {
-            codec != ValueCodec::Raw || Words::of(table.name.as_bytes()).says_log()
-        };
-        for table in self.tables.iter().filter(may_be_log) {
-            let Some(log) = as_log(table, codec) else { continue };
-            let sample = sample_rows(self.pages, &log, &buffer)?;
-            if sample.entries * 2 > sample.rows {
-                logs.push((table, codec));
-            }
-        }
-        match self.one_store(&logs)? {
-            None if !logs.is_empty() => Err(self.several(&logs)),
-            found => Ok(found.map(|(_, names)| names)),
-        }
-    }
-
-    fn not_found(&self, reason: String) -> StoreError {
-        let seen = self.tables.iter().map(Table::describe).collect();
-        StoreError::NotFound { path: self.pages.path().to_path_buf(), reason, seen }
-    }
-}
-
-/// The name of the table, if `names` is a single name and not a pattern.
-fn single_name(names: &Names) -> Option<&str> {
-    if names.around.is_none() { names.bare.as_deref() } else { None }
-}
-
-/// The name or pattern that was looked for, in quotes.
-fn shown(names: &Names) -> String {
-    match (&names.bare, &names.around) {
-        (Some(bare), None) => format!("{bare:?}"),
-        (Some(bare), Some(_)) => format!("{bare:?} or {:?}", names.pattern()),
-        (None, _) => format!("{:?}", names.pattern()),
     }
 }

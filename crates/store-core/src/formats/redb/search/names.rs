@@ -18,7 +18,10 @@ const SEPARATORS_MAX: usize = 16;
 /// The pattern that all `names` share, if they differ only in one part between separators, or only
 /// in a number. `None` if there is no such pattern, or if there are fewer than two names.
 pub fn common_pattern(names: &[&str]) -> Option<Names> {
-    let (first, rest) = names.split_first().filter(|(_, rest)| !rest.is_empty())?;
+    let (first, rest) = names.split_first()?;
+    if rest.is_empty() {
+        return None;
+    }
     let before = rest.iter().fold(*first, |common, name| common_prefix(common, name));
     let after = rest.iter().fold(*first, |common, name| common_suffix(common, name));
     let before = prefix_before_number(names, before)
@@ -61,11 +64,14 @@ pub(super) fn pattern_around_group(name: &str, is_group: impl Fn(&str) -> bool) 
 /// have the pattern `logs/{}`. Returns `None` unless `named` consists of `unnamed`, a separator and
 /// a group name. `_` and `:` count as separators only before a number.
 pub(super) fn pattern_from_unnamed(unnamed: &str, named: &str) -> Option<Names> {
-    let rest = named.strip_prefix(unnamed).filter(|_| !unnamed.is_empty())?;
-    let group = rest.strip_prefix(BEFORE_NUMBERS).filter(|group| !group.is_empty())?;
+    let rest = named.strip_prefix(unnamed)?;
+    let group = rest.strip_prefix(BEFORE_NUMBERS)?;
     let is_number = group.bytes().all(|byte| byte.is_ascii_digit());
     let is_separated = is_number || rest.starts_with(SEPARATORS);
-    let before = named.strip_suffix(group).filter(|_| is_separated)?;
+    if unnamed.is_empty() || group.is_empty() || !is_separated {
+        return None;
+    }
+    let before = named.strip_suffix(group)?;
     Some(Names { bare: Some(unnamed.to_owned().into()), ..pattern(before, "") })
 }
 

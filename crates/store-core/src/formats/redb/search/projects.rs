@@ -1,14 +1,17 @@
 //! Tests whether the tables of a file are those of a known project.
+//!
+//! The names and types of the tables must be the project's, and their rows must not contradict its
+//! codec. The first project whose entries decode wins. Otherwise the strongest [`Evidence`] decides.
 
 use std::collections::BTreeSet;
 
+use super::records::Contents;
+use super::sample::sample_rows;
 use crate::api::StoreError;
 use crate::codec::ValueCodec;
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::AssignedTables;
-use crate::formats::redb::search::records::Contents;
-use crate::formats::redb::search::sample::sample_rows;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::Words;
 use crate::formats::redb::{schemas, stable};
@@ -44,15 +47,21 @@ pub(super) fn best_project(
     found.retain(|(evidence, _)| Some(*evidence) == best);
     // While all tables are empty, it does not matter which project wrote them, unless the projects
     // claim different tables.
-    let claims: BTreeSet<BTreeSet<&String>> =
-        found.iter().map(|(_, it)| it.tables().map(|table| &table.name).collect()).collect();
-    let is_clear = best == Some(Evidence::Records) || claims.len() == 1;
-    Ok(found.into_iter().next().filter(|_| is_clear))
+    let claims: BTreeSet<BTreeSet<&String>> = found
+        .iter()
+        .map(|(_, assigned)| assigned.tables().map(|table| &table.name).collect())
+        .collect();
+    if best < Some(Evidence::Records) && claims.len() > 1 {
+        return Ok(None);
+    }
+    Ok(found.into_iter().next())
 }
 
 /// Checks whether the contents of the `assigned` tables match the schema that their names suggest.
 fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Option<Evidence>, StoreError> {
-    let (schema, codec, buffer) = (assigned.schema, assigned.schema.codec, PageBuffer::default());
+    let schema = assigned.schema;
+    let codec = schema.codec;
+    let buffer = PageBuffer::default();
     // A project creates the table for its vote at its first start. Logs from other stores need none.
     let has_record_tables = assigned.groups.values().any(|group| !group.record_tables.is_empty());
     let has_tables = has_record_tables || schema.takes_any && !assigned.groups.is_empty();
@@ -61,16 +70,21 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Option<Evide
     }
     // All groups can share a record table, which is then read only once.
     let unnamed =
-        assigned.groups.get(&GroupId::Unnamed).into_iter().flat_map(|it| &it.record_tables);
+        assigned.groups.get(&GroupId::Unnamed).into_iter().flat_map(|group| &group.record_tables);
     let shared_tables: Vec<_> =
         unnamed.filter(|(records, _)| records.key.contains_group()).collect();
     let mut shared = Contents::default();
-    shared_tables.iter().try_for_each(|table| shared.add(pages, table, (codec, &buffer)))?;
-    let (mut has_log_rows, mut has_record, mut has_other_keys) = (false, false, false);
+    for table in &shared_tables {
+        shared.add(pages, table, codec, &buffer)?;
+    }
+    let mut has_log_rows = false;
+    let mut has_record = false;
+    let mut has_other_keys = false;
     for group in assigned.groups.values() {
         let mut records = shared;
-        for table in group.record_tables.iter().filter(|(it, _)| !it.key.contains_group()) {
-            records.add(pages, table, (codec, &buffer))?;
+        for table in group.record_tables.iter().filter(|(records, _)| !records.key.contains_group())
+        {
+            records.add(pages, table, codec, &buffer)?;
         }
         has_record |= records.has_record;
         // In the default schema, a program may keep its own key-value pairs next to an empty log.
@@ -80,26 +94,29 @@ fn evidence_for(pages: &Pages, assigned: &AssignedTables) -> Result<Option<Evide
         let mut names = group.record_tables.iter().chain(shared_tables.iter().copied());
         let is_named = Words::of(log.table.name.as_bytes()).says_raft()
             || names.any(|(_, table)| Words::of(table.name.as_bytes()).is_of_raft_node());
-        let is_log = match () {
-            () if codec == ValueCodec::RaftLog => sample.entries > 0,
-            // Beside a vote, any number of rows that do not decode are put down to damage.
-            () if records.confirms(Term(0)) => sample.entries > 0 || sample.rows == 1,
-            () if !sample.is_mostly_entries() => false,
-            () => is_named || records.may_have_lost_vote() || !codec.may_match_by_chance(),
+        let is_log = if codec == ValueCodec::RaftLog {
+            sample.entries > 0
+        } else if records.confirms(Term(0)) {
+            // Beside a vote, any number of rows that do not decode are attributed to damage.
+            sample.entries > 0 || sample.rows == 1
+        } else {
+            sample.is_mostly_entries()
+                && (is_named || records.may_have_lost_vote() || !codec.may_match_by_chance())
         };
         if is_log {
             return Ok(Some(Evidence::Entries));
         }
         has_log_rows |= sample.rows > 0;
     }
-    Ok(match () {
-        // Beside rows that are no entries, only the keys of hashicorp/raft prove a log.
-        () if has_record && (!has_log_rows || codec == ValueCodec::RaftLog) => {
-            Some(Evidence::Records)
-        }
-        () if has_log_rows || has_other_keys => None,
-        () if assigned.logs().next().is_some() => Some(Evidence::LogName),
-        () => Some(Evidence::RecordNames),
+    // Beside rows that are not entries, only the keys of hashicorp/raft prove a log.
+    Ok(if has_record && (!has_log_rows || codec == ValueCodec::RaftLog) {
+        Some(Evidence::Records)
+    } else if has_log_rows || has_other_keys {
+        None
+    } else if assigned.logs().next().is_some() {
+        Some(Evidence::LogName)
+    } else {
+        Some(Evidence::RecordNames)
     })
 }
 
@@ -120,8 +137,8 @@ pub(super) fn confirm(
     let codec = found.schema.codec;
     let mut present = Vec::new();
     for (group, own) in &found.groups {
-        let (records, _) =
-            stable::read(pages, &own.record_tables, (group, codec), PageBuffer::default())?;
+        let buffer = PageBuffer::default();
+        let (records, _) = stable::read(pages, &own.record_tables, (group, codec), buffer)?;
         if is_peculiar(&records) {
             return Ok(found);
         }

@@ -1,7 +1,15 @@
-//! Ranks a named codec and a layout that read the same entries.
+//! Decides between a named codec and a layout that read the same log.
+//!
+//! Both get a [`Rank`], which says how well they read the records. The vote matters most, then the purge
+//! mark, then the commit index. If these are equal, the codec wins.
+//!
+//! The codec begins with the best rank. It loses rank for a record that the entries contradict, for rows
+//! that it leaves unread (`unread_by`), and for numbers whose order it only assumes. A codec that the user
+//! has named keeps the best rank, unless it is one of the two that say nothing about the records.
 
 use std::collections::BTreeMap;
 
+use super::{Log, state_of};
 use crate::api::{RedbSchema, StoreError, Unread};
 use crate::codec::ValueCodec;
 use crate::formats::redb::agreement::{Agreement, LogFacts, agreement};
@@ -11,18 +19,15 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::schemas;
-use crate::formats::redb::search::{Log, state_of};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::unread::is_of_many_programs;
 use crate::formats::redb::words::{Topic, boundary_of};
-use raftlog_model::{
-    Candidate, Code, GroupId, IndexRange, LogId, LogIndex, LogState, Severity, Term,
-};
+use raftlog_model::{Candidate, Code, GroupId, IndexRange, LogId, LogIndex, LogState, Severity};
 
-/// The groups of a file share their keys, so a few of them show what a candidate leaves unread.
+/// The groups of a file share their keys, so a few of them show what a codec leaves unread.
 const RANKED_GROUPS_MAX: usize = 16;
 
-/// The score of a candidate. The first condition that differs decides.
+/// How well a codec or a layout reads the records. The first field that differs decides.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     /// A node that loses its vote can vote twice in one term.
@@ -34,7 +39,7 @@ struct Rank {
     has_codec: bool,
 }
 
-/// What a candidate knows about the term and the vote, from worst to best.
+/// What a codec or a layout knows about the term and the vote, from worst to best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Vote {
     /// A row has the name of a vote, and the codec does not read it.
@@ -51,10 +56,10 @@ enum Vote {
     Read,
 }
 
-/// What a candidate knows about a record that points into the log, from worst to best.
+/// What a codec or a layout knows about a record that points into the log, from worst to best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Mark {
-    /// The file has a place for the record, and the candidate does not know that place.
+    /// The file has a place for the record, and that place is not known.
     Missed,
     /// The place is known, but it gives no value that the entries confirm.
     Located,
@@ -65,7 +70,7 @@ enum Mark {
 const BEST: Rank =
     Rank { vote: Vote::Read, purge_mark: Mark::Read, commit: Mark::Read, has_codec: true };
 
-/// A log in a named codec, and its score.
+/// A log in a named codec, and its rank.
 pub(super) struct NamedCandidate {
     pub(super) assigned: AssignedTables,
     /// The states of the first groups.
@@ -86,12 +91,13 @@ impl NamedCandidate {
         assigned: AssignedTables,
         given: &RedbSchema,
     ) -> Result<NamedCandidate, StoreError> {
-        let (mut states, mut is_refuted) = (Vec::new(), false);
+        let mut states = Vec::new();
+        let mut is_refuted = false;
         for (group, group_tables) in assigned.groups.iter().take(RANKED_GROUPS_MAX) {
             let (state, faults) = state_of(pages, &assigned, group, group_tables)?;
-            is_refuted |= faults
-                .iter()
-                .any(|it| (it.code, it.severity) == (Code::IMPOSSIBLE_STATE, Severity::Error));
+            is_refuted |= faults.iter().any(|fault| {
+                fault.code == Code::IMPOSSIBLE_STATE && fault.severity == Severity::Error
+            });
             states.push(state);
         }
         let gaps = unread_by(pages, tables, &assigned, &states)?;
@@ -103,27 +109,18 @@ impl NamedCandidate {
             is_refuted,
             rank: BEST,
         };
-        // These two codecs say nothing about the records, so whoever names one has not chosen to lose them.
-        let says_nothing = |codec| matches!(codec, ValueCodec::JsonObject | ValueCodec::RaftLog);
-        if given.has_schema() || !given.codec.is_none_or(says_nothing) {
+        // These two codecs say nothing about the records, so a user who names one has not chosen to lose them.
+        let is_chosen =
+            !matches!(given.codec, None | Some(ValueCodec::JsonObject | ValueCodec::RaftLog));
+        if given.has_schema() || is_chosen {
             return Ok(named);
         }
         named.compare_with_entries(pages)?;
-        let codec = named.assigned.schema.codec;
-        // A project's own codec knows that project's records, so a record that it refutes is damaged.
-        // Without entries, only the names of the tables suggest that project.
-        let has_entries = named.states.iter().any(|state| state.bounds.is_some());
-        let is_of_one_project =
-            has_entries && !is_of_many_programs(codec) && codec != ValueCodec::RaftLog;
-        let vote = match () {
-            () if named.unread.places_of_vote.is_empty() => Vote::Read,
-            () if !gaps.is_vote_named || is_refuted && is_of_one_project => Vote::Questionable,
-            () if is_refuted => Vote::Assumed,
-            () => Vote::Overlooked,
-        };
-        let order = if named.has_unproven_order() { Vote::Assumed } else { Vote::Read };
-        named.rank.vote = named.rank.vote.min(vote).min(order);
-        if matches!(codec, ValueCodec::Protobuf(_)) {
+        named.rank.vote = named.vote_rank(gaps.is_vote_named);
+        if named.has_unproven_order() {
+            named.rank.vote = named.rank.vote.min(Vote::Assumed);
+        }
+        if matches!(named.assigned.schema.codec, ValueCodec::Protobuf(_)) {
             named.find_opaque_starts(pages)?;
             if named.ranked_states().any(has_opaque_start) {
                 named.rank.purge_mark = Mark::Located;
@@ -133,6 +130,25 @@ impl NamedCandidate {
             named.rank.purge_mark = Mark::Missed;
         }
         Ok(named)
+    }
+
+    /// How well the codec reads the vote. `is_vote_named` says whether an unread row is named for a vote.
+    fn vote_rank(&self, is_vote_named: bool) -> Vote {
+        let codec = self.assigned.schema.codec;
+        // A project's own codec knows that project's records, so a record that it refutes is damaged.
+        // Without entries, only the names of the tables suggest that project.
+        let has_entries = self.states.iter().any(|state| state.bounds.is_some());
+        let is_of_one_project =
+            has_entries && !is_of_many_programs(codec) && codec != ValueCodec::RaftLog;
+        if self.unread.places_of_vote.is_empty() {
+            Vote::Read
+        } else if !is_vote_named || self.is_refuted && is_of_one_project {
+            Vote::Questionable
+        } else if self.is_refuted {
+            Vote::Assumed
+        } else {
+            Vote::Overlooked
+        }
     }
 
     fn find_opaque_starts(&mut self, pages: &Pages) -> Result<(), StoreError> {
@@ -165,10 +181,10 @@ impl NamedCandidate {
                 let Some(range) = index.map(IndexRange::single) else { return Ok(None) };
                 match HeadWalk::new(pages, tables.log.as_ref(), group, range).next() {
                     Some(Err(error @ StoreError::Io(_))) => Err(error),
-                    found => Ok(found.and_then(Result::ok).map(|it| it.head.term)),
+                    found => Ok(found.and_then(Result::ok).map(|entry| entry.head.term)),
                 }
             };
-            let is_after = |term: Term, limit: Option<Term>| limit.is_some_and(|it| term > it);
+
             if let Some(LogId { index, term }) = state.compacted {
                 let first = state.bounds.map(IndexRange::first);
                 let next_term = term_at(first.max(Some(index)))?;
@@ -178,7 +194,7 @@ impl NamedCandidate {
                 }
             }
             if let Some(term) = state.committed_term
-                && (is_after(term, state.hard.term)
+                && (state.hard.term.is_some_and(|current| term > current)
                     || term_at(state.hard.commit)?.is_some_and(|own| own != term))
             {
                 self.rank.commit = Mark::Located;
@@ -194,7 +210,7 @@ impl NamedCandidate {
             let Some(&Candidate::Id(id)) = candidate_in(state) else { return false };
             id > USUAL_ID_MAX
                 && state.hard.commit < Some(LogIndex(id))
-                && state.bounds.is_some_and(|it| it.contains(LogIndex(id)))
+                && state.bounds.is_some_and(|bounds| bounds.contains(LogIndex(id)))
         };
         let schema = self.assigned.schema;
         match schema.codec {
@@ -213,8 +229,8 @@ impl NamedCandidate {
         has_same_groups && self.rank_of(layout) > self.rank
     }
 
-    /// The score of a layout for the same groups. A layout that reads the same values as the codec
-    /// confirms the codec, and scores no higher.
+    /// The rank of a layout for the same groups. A layout that reads the same values as the codec
+    /// confirms the codec, and ranks no higher.
     fn rank_of(&self, layout: &DescribedLog) -> Rank {
         let all = &layout.found().groups;
         let further = self.opaque_starts.keys().filter_map(|group| all.get(group));
@@ -226,21 +242,28 @@ impl NamedCandidate {
             && pairs().all(|(own, other)| {
                 (own.hard.term, candidate_in(own)) == (other.hard.term, candidate_in(other))
             });
-        let vote = match () {
-            () if !layout.has_only_guesses() => Vote::Misfit,
-            () if layout.has_doubts() => Vote::Guessed,
-            () if has_same_vote => self.rank.vote,
-            () => Vote::Read,
+        let vote = if !layout.has_only_guesses() {
+            Vote::Misfit
+        } else if layout.has_doubts() {
+            Vote::Guessed
+        } else if has_same_vote {
+            self.rank.vote
+        } else {
+            Vote::Read
         };
         let mark = |role: Role, of_codec: Mark, index: fn(&LogState) -> Option<LogIndex>| {
             let is_absent =
                 of_codec == Mark::Read && self.ranked_states().all(|state| index(state).is_none());
-            match () {
-                () if is_absent => Mark::Read,
-                () if !layout.has(role) => Mark::Missed,
-                () if states.iter().all(|state| index(state).is_none()) => Mark::Located,
-                () if pairs().all(|(own, other)| index(own) == index(other)) => of_codec,
-                () => Mark::Read,
+            if is_absent {
+                Mark::Read
+            } else if !layout.has(role) {
+                Mark::Missed
+            } else if states.iter().all(|state| index(state).is_none()) {
+                Mark::Located
+            } else if pairs().all(|(own, other)| index(own) == index(other)) {
+                of_codec
+            } else {
+                Mark::Read
             }
         };
         let purged = |state: &LogState| state.compacted.map(|id| id.index);

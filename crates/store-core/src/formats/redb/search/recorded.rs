@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::split_groups;
 use crate::api::{RedbSchema, StoreError};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::entries::EntryWalk;
@@ -10,7 +11,6 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::schemas::{self, Schema};
-use crate::formats::redb::search::split_groups;
 use crate::formats::redb::tables::Table;
 use raftlog_model::{IndexRange, LogState};
 
@@ -49,7 +49,7 @@ pub fn assign(
             None => {}
             Some(Ok(first)) if first.faults.is_empty() => {}
             Some(Ok(_) | Err(StoreError::Fault(_))) => {
-                _ = lookalikes.insert(log.table.name.clone())
+                lookalikes.insert(log.table.name.clone());
             }
             Some(Err(error)) => return Err(error),
         }

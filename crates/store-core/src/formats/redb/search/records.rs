@@ -1,9 +1,17 @@
 //! Finds the record tables of a redb file, which hold a node's term, vote and similar values. Their
 //! rows become the log's stable keys: the key-value pairs kept alongside the entries.
+//!
+//! 1. A table is a record table if it holds a record that the codec recognises, if it is named `conf`,
+//!    or if it is empty and named for the purge mark.
+//! 2. If no table has a term, a table with a row that looks like a vote counts too, and so does a
+//!    damaged table.
+//! 3. Tables whose names differ only in the group are combined into one pattern.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::ControlFlow;
 
+use super::names::{only, pattern_around_group, with_unnamed_group};
+use super::sample::PLAUSIBLE_TERM_END;
 use crate::api::{Choice, Names, StoreError};
 use crate::codec::ValueCodec;
 use crate::codec::raft_protobuf::is_evident_hard_state;
@@ -12,8 +20,6 @@ use crate::formats::embedded::{Record, raft_rs};
 use crate::formats::redb::described::visit_rows;
 use crate::formats::redb::layout::{KeyForm, RecordTables, ValueForm};
 use crate::formats::redb::page_reader::Pages;
-use crate::formats::redb::search::names::{only, pattern_around_group, with_unnamed_group};
-use crate::formats::redb::search::sample::PLAUSIBLE_TERM_END;
 use crate::formats::redb::stable::{StateRecord, read_table};
 use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
 use crate::formats::redb::unread::looks_like_vote;
@@ -28,7 +34,8 @@ const RECORDS_MAX: usize = 64;
 
 /// Treats a table as a record table; `None` if its key or value type rules that out.
 pub(super) fn as_record_tables(table: &Table) -> Option<RecordTables> {
-    let (key, value) = (KeyForm::of(table)?, ValueForm::of(table)?);
+    let key = KeyForm::of(table)?;
+    let value = ValueForm::of(table)?;
     let is_text = (key.is_text() || key == KeyForm::GroupText) && !table.definition.is_multimap;
     is_text.then(|| RecordTables { names: only(&table.name), key, value, label: "".into() })
 }
@@ -60,26 +67,27 @@ impl Contents {
         &mut self,
         pages: &Pages,
         table: &(RecordTables, Table),
-        (codec, buffer): (ValueCodec, &PageBuffer),
+        codec: ValueCodec,
+        buffer: &PageBuffer,
     ) -> Result<(), StoreError> {
         let (state, faults) = read_table(pages, table, codec, buffer.clone())?;
         if faults.is_empty() {
             let purged_term = state.compacted.map(|id| id.term).filter(|term| term.0 > 0);
-            self.add_terms(state.hard.term.filter(|it| it.0 < PLAUSIBLE_TERM_END), purged_term);
+            self.add_terms(state.hard.term.filter(|term| term.0 < PLAUSIBLE_TERM_END), purged_term);
             if table.0.key.contains_group() {
                 self.add_terms(highest_term(pages, table, codec)?, None);
             }
         }
         self.has_term |= state.hard.term.is_some();
         self.is_damaged |= faults.iter().any(|fault| fault.code == Code::DAMAGED_DATABASE);
-        let (own, is_small) = (std::slice::from_ref(&table.0), state.stable.len() <= RECORDS_MAX);
+        let is_small = state.stable.len() <= RECORDS_MAX;
         for (key, value) in &state.stable {
-            let record = StateRecord::of(key, own);
+            let record = StateRecord::of(key, std::slice::from_ref(&table.0));
             self.has_rows = true;
             self.has_known_key |= record.is_some();
             self.has_record |= match record {
                 _ if codec == ValueCodec::RaftLog => value.as_u64().is_some(),
-                // The values cannot be checked, so the name has to do.
+                // The values cannot be checked, so the name must suffice.
                 Some(record) if codec == ValueCodec::Raw => record != StateRecord::Snapshot,
                 Some(record) => record.is_valid(codec, &value.bytes),
                 None => false,
@@ -143,7 +151,7 @@ pub fn has_vote(
     codec: ValueCodec,
 ) -> Result<bool, StoreError> {
     let mut contents = Contents::default();
-    contents.add(pages, table, (codec, &PageBuffer::default()))?;
+    contents.add(pages, table, codec, &PageBuffer::default())?;
     Ok(contents.confirms(Term(0)))
 }
 
@@ -161,8 +169,13 @@ pub(super) struct File<'f> {
 
 impl<'f> File<'f> {
     pub(super) fn new(pages: &'f Pages, tables: &'f [Table]) -> File<'f> {
-        let (contents, terms, buffers) = Default::default();
-        File { pages, tables, contents, terms, buffers }
+        File {
+            pages,
+            tables,
+            contents: HashMap::new(),
+            terms: HashMap::new(),
+            buffers: HashMap::new(),
+        }
     }
 
     /// The records in `table`. It has none if its types rule that out.
@@ -177,7 +190,7 @@ impl<'f> File<'f> {
         let mut contents = Contents::default();
         if let Some(records) = as_record_tables(table) {
             let buffer = self.buffers.entry(codec).or_default();
-            contents.add(self.pages, &(records, table.clone()), (codec, buffer))?;
+            contents.add(self.pages, &(records, table.clone()), codec, buffer)?;
         }
         self.contents.insert((&table.name, codec), contents);
         Ok(contents)
@@ -186,7 +199,8 @@ impl<'f> File<'f> {
     /// Whether a vote or a purge mark in any table fits the entries of `log`, which reach `term`.
     pub(super) fn confirms(
         &mut self,
-        (log, codec): (&Table, ValueCodec),
+        log: &Table,
+        codec: ValueCodec,
         term: Term,
     ) -> Result<bool, StoreError> {
         if !self.terms.contains_key(&codec) {
@@ -206,13 +220,14 @@ impl<'f> File<'f> {
     pub(super) fn record_tables(
         &mut self,
         codec: ValueCodec,
-        (logs, groups): (&Names, &[GroupId]),
+        logs: &Names,
+        groups: &[GroupId],
     ) -> Result<Vec<RecordTables>, StoreError> {
         let groups: BTreeSet<&str> = groups.iter().filter_map(GroupId::name).collect();
         let mut candidates = Vec::new();
         for table in self.tables {
             let is_log = logs.group(&table.name) == Some(GroupId::Unnamed);
-            if let Some(records) = as_record_tables(table).filter(|_| !is_log) {
+            if !is_log && let Some(records) = as_record_tables(table) {
                 candidates.push((table, records, self.contents(table, codec)?));
             }
         }
@@ -220,7 +235,7 @@ impl<'f> File<'f> {
         let mut chosen = Vec::new();
         for (table, records, contents) in &candidates {
             let pattern = pattern_around_group(&table.name, |part| groups.contains(part));
-            // A name is too little to add an unnamed group to the named ones.
+            // The name of a table is not enough evidence to add an unnamed group to the named groups.
             let has_group =
                 pattern.is_some() || records.key.contains_group() || logs.bare.is_some();
             // Such a table stays empty until the first purge.
@@ -230,11 +245,10 @@ impl<'f> File<'f> {
             let has_record = contents.has_record
                 || contents.has_conf_state
                 || lacks_vote && contents.may_have_vote;
-            // The default schema gives its record table this name.
-            if table.name == "conf"
-                || has_record && (has_group || codec != ValueCodec::Raw)
-                || awaits_mark && has_group && !lacks_vote
-            {
+            // With the raw codec, only the name of a key suggests a record.
+            let holds_record = has_record && (has_group || codec != ValueCodec::Raw);
+            // The default schema calls its record table `conf`.
+            if table.name == "conf" || holds_record || awaits_mark && has_group && !lacks_vote {
                 chosen.push((*table, records, contents.has_term, pattern));
             }
         }
@@ -252,8 +266,10 @@ impl<'f> File<'f> {
                 return Err(too_many_records(self.pages));
             }
             let alike = candidates.iter().filter(|(other, ..)| other.types() == table.types());
-            let names = pattern.map(|it| with_unnamed_group(it, alike.map(|(it, ..)| &*it.name)));
-            let names = names.unwrap_or_else(|| records.names.clone());
+            let names = match pattern {
+                Some(pattern) => with_unnamed_group(pattern, alike.map(|(other, ..)| &*other.name)),
+                None => records.names.clone(),
+            };
             found.push((has_term, RecordTables { names, ..records.clone() }));
         }
         // If no vote can be read, it may be in a damaged table. Damaged tables therefore count as
@@ -264,10 +280,12 @@ impl<'f> File<'f> {
                 found.push((false, records.clone()));
             }
         }
-        // A label would change the key of the term.
+        // A label would change the key of the term, so the table with the term is the one without a label.
         found.sort_by_key(|(has_term, _)| !has_term);
         let mut found: Vec<RecordTables> = found.into_iter().map(|(_, records)| records).collect();
-        found.iter_mut().skip(1).for_each(|records| records.label = label(&records.names).into());
+        for records in found.iter_mut().skip(1) {
+            records.label = label(&records.names).into();
+        }
         found.reverse();
         Ok(found)
     }

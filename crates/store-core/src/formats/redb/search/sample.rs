@@ -117,13 +117,18 @@ impl Sample {
 
 /// Treats a table as a log in `codec`; `None` if its key or value type rules that out.
 pub fn as_log(table: &Table, codec: ValueCodec) -> Option<GroupLog> {
-    let (key, value) = (index_key(table)?, ValueForm::of(table)?);
-    let (table, index_usual_min) = (table.clone(), LogIndex(0));
-    Some(GroupLog { table, key, value, group_number: None, codec, index_usual_min })
+    Some(GroupLog {
+        key: index_key(table)?,
+        value: ValueForm::of(table)?,
+        table: table.clone(),
+        group_number: None,
+        codec,
+        index_usual_min: LogIndex(0),
+    })
 }
 
 /// The type of a table's keys, if they can be indexes.
-pub(super) fn index_key(table: &Table) -> Option<KeyForm> {
+fn index_key(table: &Table) -> Option<KeyForm> {
     use KeyForm::{Array, Bytes, Pair, U64};
     KeyForm::of(table)
         .filter(|key| matches!(key, U64 | Bytes | Array | Pair) && !table.definition.is_multimap)
@@ -139,11 +144,13 @@ pub fn is_log(pages: &Pages, table: &Table, codec: ValueCodec) -> Result<bool, S
 /// out. `buffer` and its clones share a limit on how much is read.
 pub(super) fn visit_end(
     pages: &Pages,
-    (log, is_from_end): (&GroupLog, bool),
+    log: &GroupLog,
+    is_from_end: bool,
     buffer: &PageBuffer,
     mut visit: impl FnMut(&Leaf, usize),
 ) -> Result<(), StoreError> {
-    let (walk, mut rows) = (log.walk(pages).with_buffer(buffer.clone()), 0);
+    let walk = log.walk(pages).with_buffer(buffer.clone());
+    let mut rows = 0;
     visit_rows(if is_from_end { walk.backwards() } else { walk }, |leaf, row| {
         visit(leaf, if is_from_end { leaf.row_count() - 1 - row } else { row });
         rows += 1;
@@ -159,7 +166,7 @@ pub(super) fn sample_rows(
     buffer: &PageBuffer,
 ) -> Result<Sample, StoreError> {
     let mut sampler = Sampler::new(log.codec);
-    visit_end(pages, (log, false), buffer, |leaf, row| sampler.add(log, leaf, row))?;
+    visit_end(pages, log, false, buffer, |leaf, row| sampler.add(log, leaf, row))?;
     Ok(sampler.finish())
 }
 
@@ -172,7 +179,7 @@ pub(super) fn proving_samples(
 ) -> Result<Vec<(ValueCodec, Sample)>, StoreError> {
     let Some(log) = as_log(table, ValueCodec::Raw) else { return Ok(Vec::new()) };
     let mut samplers = Vec::from_iter(ValueCodec::IN_REDB.iter().copied().map(Sampler::new));
-    visit_end(pages, (&log, false), buffer, |leaf, row| {
+    visit_end(pages, &log, false, buffer, |leaf, row| {
         for sampler in &mut samplers {
             sampler.add(&log, leaf, row);
         }

@@ -1,18 +1,19 @@
-//! Tells an encoding that raftlog does not know from damage.
+//! Distinguishes an encoding that raftlog does not know from damage.
 //!
 //! A page with the right checksum holds what the program wrote. A single row that does not decode
-//! among rows that do is the program's mistake, and is reported as damage. Anything more regular is
-//! its encoding: another way to write large numbers, compression, or a new version. Such a log is
-//! left to the search for a layout as a whole, so that no repair drops the rows that raftlog cannot read. So is a log whose
-//! vote or other record is in another encoding than its entries, or has node ids of another type.
+//! among rows that decode is the program's mistake, and is reported as damage. Anything more regular is
+//! its encoding: another way to write large numbers, compression, or a new version. The codec search
+//! refuses such a log as a whole and leaves it to the layout search, so that no repair drops the rows
+//! that raftlog cannot read. It also refuses a log whose vote or other record is in another encoding
+//! than its entries, or has node ids of another type.
 
-use crate::api::{Names, StoreError};
+use super::sample::visit_end;
+use crate::api::StoreError;
 use crate::codec::{Encoding, ValueCodec};
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::{AssignedTables, GroupLog};
-use crate::formats::redb::search::sample::visit_end;
 use crate::formats::redb::stable::{self, StateRecord};
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::unread::is_in_other_encoding;
@@ -27,29 +28,37 @@ pub(super) fn settle_look_alike(
     assigned: &mut AssignedTables,
 ) -> Result<(), StoreError> {
     let Some(other) = assigned.schema.codec.look_alike() else { return Ok(()) };
-    let decoded = |codec: ValueCodec| {
-        let (mut count, buffers) = (0, <[PageBuffer; 2]>::default());
-        let record_pages = PageBuffer::default();
-        for (group, tables) in &assigned.groups {
-            let (records, _) =
-                stable::read(pages, &tables.record_tables, (group, codec), record_pages.clone())?;
-            for (key, value) in &records {
-                let record = StateRecord::of(key, &assigned.layout.confs);
-                count += usize::from(record.is_some_and(|it| it.is_valid(codec, &value.bytes)));
-            }
-            if let Some(log) = &tables.log {
-                let rows = Rows::read(pages, &GroupLog { codec, ..log.clone() }, &buffers)?;
-                count += rows.sampled - rows.unread + rows.memberships;
-            }
-        }
-        Ok::<_, StoreError>(count)
-    };
-    let (own_count, other_count) = (decoded(assigned.schema.codec)?, decoded(other)?);
+    let own_count = count_decoded(pages, assigned, assigned.schema.codec)?;
+    let other_count = count_decoded(pages, assigned, other)?;
     if other_count > own_count {
         assigned.set_codec(other);
     }
     assigned.look_alike = (other_count == own_count).then_some(other);
     Ok(())
+}
+
+/// How many records, sampled entries and memberships decode in `codec`.
+fn count_decoded(
+    pages: &Pages,
+    assigned: &AssignedTables,
+    codec: ValueCodec,
+) -> Result<usize, StoreError> {
+    let buffers = <[PageBuffer; 2]>::default();
+    let record_pages = PageBuffer::default();
+    let mut count = 0;
+    for (group, tables) in &assigned.groups {
+        let buffer = record_pages.clone();
+        let (records, _) = stable::read(pages, &tables.record_tables, (group, codec), buffer)?;
+        for (key, value) in &records {
+            let record = StateRecord::of(key, &assigned.layout.confs);
+            count += usize::from(record.is_some_and(|record| record.is_valid(codec, &value.bytes)));
+        }
+        if let Some(log) = &tables.log {
+            let rows = Rows::read(pages, &GroupLog { codec, ..log.clone() }, &buffers)?;
+            count += rows.sampled - rows.unread + rows.memberships;
+        }
+    }
+    Ok(count)
 }
 
 /// Refuses a log that was found, but whose rows are only partly in the encoding of `assigned`.
@@ -58,18 +67,19 @@ pub(super) fn refuse_partly_unknown(
     assigned: &AssignedTables,
 ) -> Result<(), StoreError> {
     let codec = assigned.schema.codec;
-    let (buffers, record_pages) = (<[PageBuffer; 2]>::default(), PageBuffer::default());
+    let buffers = <[PageBuffer; 2]>::default();
+    let record_pages = PageBuffer::default();
     let has_one_log = assigned.logs().count() == 1;
     for (group, log) in assigned.logs().filter(|(_, log)| log.table.is_proven) {
         let rows = Rows::read(pages, log, &buffers)?;
         if rows.has_record && codec != ValueCodec::Raw {
             let found = "it holds other records in addition to its entries";
-            return Err(error(pages, &log.table, &assigned.layout.logs.names, found));
+            return Err(error(pages, &log.table, assigned, found));
         }
         let record_tables = assigned.groups.get(group).map_or(&[][..], |own| &own.record_tables);
         let (_, faults) = stable::read(pages, record_tables, (group, codec), record_pages.clone())?;
         let has_unread_record = faults.iter().any(|fault| fault.code == Code::IMPOSSIBLE_STATE);
-        // The other groups prove an encoding that describes itself for the whole file.
+        // If the encoding cannot match by chance, the other groups prove it for the whole file.
         if rows.unread == rows.sampled && !has_one_log && !codec.may_match_by_chance() {
             continue;
         }
@@ -91,7 +101,7 @@ pub(super) fn refuse_partly_unknown(
                 unread => format!("{unread} of the {} rows that raftlog tried are", rows.sampled),
             };
             let found = format!("{what} not in {}", encoding_words(codec));
-            return Err(error(pages, &log.table, &assigned.layout.logs.names, &found));
+            return Err(error(pages, &log.table, assigned, &found));
         }
     }
     Ok(())
@@ -100,22 +110,26 @@ pub(super) fn refuse_partly_unknown(
 /// Refuses a log that was found, but has a record that is not in the encoding of its entries.
 pub fn refuse_unknown_records(pages: &Pages, assigned: &AssignedTables) -> Result<(), StoreError> {
     let codec = assigned.schema.codec;
-    // The way out names a log table.
+    // The next step in the error message needs the name of a log table.
     if !codec.has_records() || assigned.logs().next().is_none() {
         return Ok(());
     }
     for (group, tables) in &assigned.groups {
         for own in tables.record_tables.iter().filter(|(_, table)| table.is_proven) {
-            let (layout, table) = (std::slice::from_ref(&own.0), &own.1);
-            let own = std::slice::from_ref(own);
-            let (records, _) = stable::read(pages, own, (group, codec), PageBuffer::default())?;
+            let (layout, table) = own;
+            let (records, _) = stable::read(
+                pages,
+                std::slice::from_ref(own),
+                (group, codec),
+                PageBuffer::default(),
+            )?;
             let unread = records.iter().find(|(key, value)| {
-                StateRecord::of(key, layout)
+                StateRecord::of(key, std::slice::from_ref(layout))
                     .is_some_and(|record| is_in_other_encoding(record, &value.bytes, codec))
             });
             if let Some((key, _)) = unread {
                 let found = unread_record(key, codec);
-                return Err(error(pages, table, &assigned.layout.logs.names, &found));
+                return Err(error(pages, table, assigned, &found));
             }
         }
     }
@@ -131,7 +145,7 @@ fn unread_record(key: &[u8], codec: ValueCodec) -> String {
 }
 
 /// Whether `index` is the lowest that takes more than one byte. Encodings that look like postcard or
-/// bincode 2 on a young log part from them here.
+/// bincode 2 on a young log begin to differ from them here.
 fn needs_second_byte(codec: ValueCodec, index: Option<LogIndex>) -> bool {
     matches!(
         (codec, index),
@@ -153,12 +167,14 @@ pub(super) fn encoding_words(codec: ValueCodec) -> String {
     format!("the encoding {}{meaning}", codec.as_str())
 }
 
-fn error(pages: &Pages, table: &Table, names: &Names, found: &str) -> StoreError {
-    let (flag, name) =
-        match names.bare.as_ref().filter(|name| **name == table.name || names.around.is_none()) {
-            Some(name) => ("--redb-logs-table", name.to_string()),
-            None => ("--redb-group-pattern", names.pattern()),
-        };
+fn error(pages: &Pages, table: &Table, assigned: &AssignedTables, found: &str) -> StoreError {
+    let names = &assigned.layout.logs.names;
+    let (flag, name) = match &names.bare {
+        Some(name) if *name == table.name || names.around.is_none() => {
+            ("--redb-logs-table", name.to_string())
+        }
+        _ => ("--redb-group-pattern", names.pattern()),
+    };
     StoreError::Unsupported {
         path: pages.path().to_path_buf(),
         what: format!(
@@ -179,7 +195,7 @@ fn error(pages: &Pages, table: &Table, names: &Names, found: &str) -> StoreError
 struct Rows {
     sampled: usize,
     unread: usize,
-    /// How many rows in a row do not decode, counted from the last one.
+    /// How many consecutive rows do not decode, counted from the last one.
     unread_at_end: usize,
     last: Option<LogIndex>,
     /// How many rows are memberships that decode to their end.
@@ -191,23 +207,25 @@ struct Rows {
 impl Rows {
     fn read(pages: &Pages, log: &GroupLog, buffers: &[PageBuffer; 2]) -> Result<Rows, StoreError> {
         // The lowest group and index among the last rows. In a short log, the two ends overlap.
-        let (mut rows, mut lowest) = (Rows::default(), None);
+        let mut lowest = None;
+        let mut rows = Rows::default();
         for (is_from_end, buffer) in [true, false].into_iter().zip(buffers) {
-            visit_end(pages, (log, is_from_end), buffer, |leaf, row| {
+            visit_end(pages, log, is_from_end, buffer, |leaf, row| {
                 let Some(index) = log.key.index(leaf.key(row)) else {
                     rows.has_record |= Words::of(leaf.key(row)).topic().is_some();
                     return;
                 };
                 let place = Some((log.key.group(leaf.key(row)), index));
                 if is_from_end {
-                    (lowest, rows.last) = (place, rows.last.or(Some(index)));
+                    lowest = place;
+                    rows.last.get_or_insert(index);
                 } else if place >= lowest {
                     return;
                 }
                 let is_unread = !decodes(log, leaf, row, index);
                 rows.unread_at_end += usize::from(is_unread && rows.unread == rows.sampled);
-                (rows.sampled, rows.unread) =
-                    (rows.sampled + 1, rows.unread + usize::from(is_unread));
+                rows.sampled += 1;
+                rows.unread += usize::from(is_unread);
                 // Read as bincode 2, the second byte of a postcard index from 256 to 383 is the tag of
                 // a membership. So a row with the wrong index is no evidence.
                 let is_membership = |value| log.codec.is_whole_membership(value);
