@@ -1,11 +1,11 @@
-//! Warns of a revert that takes an application's log back, but not its state machine. openraft then skips
-//! the entries that it has applied before, and leaves a hole in the log.
+//! Warns of a revert that restores an application's earlier log, but not its state machine. openraft
+//! then skips the entries that it has applied before, and leaves a hole in the log.
 
 use std::path::{Path, PathBuf};
 
+use super::{Judged, procedures};
 use crate::backup::is_application_data;
 use crate::change::Node;
-use crate::gate::{Judged, procedures};
 use crate::model::change::Action;
 use crate::model::{Code, Finding, Severity};
 use crate::node::logs::ReadLog;
@@ -58,6 +58,7 @@ fn written_since(fs: &dyn Fs, dir: &Path, journal: &Path, reverted: &[PathBuf]) 
         if reverted.contains(&real) || entered.iter().any(|dir| dir.starts_with(&real)) {
             continue;
         }
+        // A directory that contains a reverted path is searched, instead of being reported as a whole.
         if reverted.iter().any(|own| own.starts_with(&real)) {
             waiting.extend(fs.list(&path).unwrap_or_default());
             entered.push(real);

@@ -1,17 +1,26 @@
-//! Compares a node before and after a change.
+//! Finds what a node has before a change, and lacks afterwards.
+//!
+//! The lineage of the new files decides how they are compared with the node:
+//!
+//! - `Forgone::by_extent` is for derived files, whose contents the job has already compared. It checks
+//!   only that no group ends at an earlier index or has a lower term.
+//! - `Gate::by_contents` is for all other files. It compares the entries, the snapshots, the state file,
+//!   the votes and the identity. Whatever the new files are not proven to contain counts as lost.
+//!
+//! A comparison is *uncertain* if it cannot rule out a loss, for example because the node is damaged.
+//! The operator must then allow the loss of both entries and the vote.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use super::overlap::Overlap;
+use super::{Gate, identity};
 use crate::change::{Change, Lineage, Node};
 use crate::event::Observer;
-use crate::gate::overlap::Overlap;
-use crate::gate::{Gate, identity};
 use crate::model::change::Losses;
 use crate::model::{Code, EntryKind, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
 use crate::node::logs::{NodeLogs, ReadLog, end_of};
-use crate::node::{Log, NodeState};
-use crate::store::journal::resolved;
+use crate::node::{Log, NodeState, is_placeholder};
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::has_own_writes;
 use crate::store::redb::described::RecordedLayout;
@@ -27,7 +36,7 @@ use crate::vfs::Fs;
 pub struct Forgone {
     /// The entries that are lost, each range with the name of its group if that has one.
     pub entries: Vec<(Option<String>, IndexRange)>,
-    /// Whether the logs may part before these ranges, in entries that only a snapshot has now.
+    /// Whether the logs may diverge before these ranges, in entries that only a snapshot has now.
     pub may_begin_earlier: bool,
     /// The newest term of the node, if that term or the vote in it is lost.
     pub term: Option<Term>,
@@ -50,6 +59,7 @@ pub struct Forgone {
 }
 
 impl Forgone {
+    /// The losses that the operator must allow.
     pub(super) fn losses(&self) -> Losses {
         let mut losses = Losses::NONE;
         losses.identity = self.stranger.is_some();
@@ -74,7 +84,7 @@ impl Forgone {
         let mut forgone = Forgone::default();
         let Some(after) = &after.node else { return forgone };
         let by_group = by_group(after);
-        for own in before.read.iter().filter(|it| has_reliable_extent(&it.node)) {
+        for own in before.read.iter().filter(|own| has_reliable_extent(&own.node)) {
             let has_intact_state = own.node.findings().with_code(Code::DAMAGED_DATABASE) == 0;
             for log in &own.node.logs {
                 // A conversion may drop the name of the only group.
@@ -82,21 +92,17 @@ impl Forgone {
                     (1, [only]) => Some(only),
                     _ => by_group.get(&log.group).copied(),
                 };
-                // A base has given the group its name back, and the job has compared it under that name.
+                // A base has restored the group's real name, under which the job has compared it.
                 if new.is_none()
                     && after.logs.len() >= own.node.logs.len()
-                    && log.group.name().is_some_and(crate::node::is_placeholder)
+                    && log.group.name().is_some_and(is_placeholder)
                 {
                     continue;
                 }
                 let applied = if has_intact_state { log.applied } else { None };
-                let held = log.recency().map(|(_, index)| index).max(applied);
-                forgone.add_entries(log, first_after(new), held);
-                // A sole voter cannot give its vote to two candidates.
-                let is_alone = new.is_some_and(|it| it.is_only_voter() == Some(true));
-                // raftlog cannot read the term in every encoding that it writes.
-                let new_term = new.map_or(Some(Term::default()), |it| it.state.hard.term);
-                if !is_alone && new_term.is_some() && log.state.hard.term > new_term {
+                let last = log.recency().map(|(_, index)| index).max(applied);
+                forgone.add_entries(log, first_after(new), last);
+                if loses_term(log, new) {
                     forgone.term = forgone.term.max(log.state.hard.term);
                 }
             }
@@ -104,33 +110,39 @@ impl Forgone {
         forgone
     }
 
-    fn add_entries(&mut self, log: &Log, first: Option<LogIndex>, last: Option<LogIndex>) {
-        let range = first.zip(last).and_then(|(first, last)| IndexRange::new(first, last));
-        self.entries.extend(range.map(|range| (log.group.name().map(str::to_owned), range)));
+    /// For a new cluster that a server's own tool has founded from a state file. That tool renumbers the
+    /// entries, so only the revisions can be compared. The entries that the node has not applied are lost.
+    fn by_revision(own: &NodeState, after: &NodeState) -> Forgone {
+        let revision = |node: &NodeState| node.state.map(|state| state.revision);
+        let mut forgone = Forgone { state: revision(own) > revision(after), ..Forgone::default() };
+        for log in own.logs.iter().filter(|log| has_commands(log)) {
+            let first_unapplied = log.applied.unwrap_or_default().next();
+            forgone.add_entries(log, first_unapplied, log.last.map(|last| last.index));
+        }
+        forgone
     }
 
-    /// Adds whatever `after` is not proven to have of `own`.
-    fn add(
+    /// Records the entries from `first` to `last` as lost, and returns their range. `None` if there are
+    /// no such entries.
+    fn add_entries(
+        &mut self,
+        log: &Log,
+        first: Option<LogIndex>,
+        last: Option<LogIndex>,
+    ) -> Option<IndexRange> {
+        let range = IndexRange::new(first?, last?)?;
+        self.entries.push((log.group.name().map(str::to_owned), range));
+        Some(range)
+    }
+
+    /// Adds everything in the log `own` that the log `after` is not proven to have.
+    fn add_unproven(
         &mut self,
         own: &ReadLog,
         after: &ReadLog,
         observer: &mut dyn Observer,
     ) -> Result<(), StoreError> {
-        let findings = own.node.findings();
-        self.is_node_damaged |= findings.errors() > 0;
-        let unread = own.opened.store.unread();
-        // A guess hides no row, and the rows are compared as bytes.
-        let has_only_guesses = !unread.guesses.is_empty()
-            && unread.misfits.is_empty()
-            && unread.places_of_vote.is_empty()
-            && unread.absent_vote.is_none();
-        let is_guess = |finding: &Finding| {
-            has_only_guesses
-                && !finding.is_error()
-                && matches!(finding.code, Code::MISSING_TERM | Code::UNDECODABLE)
-        };
-        self.is_uncertain |=
-            findings.iter().any(|finding| !is_guess(finding) && may_hide_end(own, finding));
+        self.add_damage(own);
         let by_group = by_group(&after.node);
         for log in &own.node.logs {
             let new = by_group.get(&log.group).copied();
@@ -144,46 +156,62 @@ impl Forgone {
                     format!("it is from another cluster: {count} of its entries differ")
                 });
             }
-            let listed = self.entries.len();
-            self.add_entries(log, overlap.divergence().or(first_after(new)), Some(end_of(log)));
-            if let Some((_, range)) = self.entries.get(listed) {
-                self.may_begin_earlier |= range.first().0 > 1 && !overlap.has_common_start;
+
+            let first_lost = overlap.divergence().or(first_after(new));
+            if let Some(lost) = self.add_entries(log, first_lost, Some(end_of(log))) {
+                self.may_begin_earlier |= lost.first().0 > 1 && !overlap.has_common_start;
             } else {
-                // A restored cluster counts anew, so a log with a higher index may be of another history.
+                // The new log reaches far enough, but that proves little: a restored cluster renumbers
+                // its entries, so a log with a higher index may have another history.
                 self.is_uncertain |= log.last.is_some() && !overlap.has_last;
                 self.is_uncertain |= new.is_some_and(|new| !has_snapshot(new, log, &overlap));
                 self.state |=
-                    own.node.state.is_some_and(|it| !has_state(&after.node, it, &overlap));
+                    own.node.state.is_some_and(|state| !has_state(&after.node, state, &overlap));
             }
+
             if let Some(new) = new
                 && (has_unknown_vote(own.opened.store.as_ref(), &log.state)
                     || has_unknown_vote(after.opened.store.as_ref(), &new.state))
             {
-                // In a FastLog, the records may be older than the term and the vote.
-                let are_records_current =
-                    [own, after].iter().all(|read| read.format() == Format::Redb)
-                        || log.state.hard == new.state.hard;
-                let is_kept =
-                    |(key, value): (&Vec<u8>, _)| new.state.stable.get(key) == Some(value);
-                self.is_uncertain |= !are_records_current || !log.state.stable.iter().all(is_kept);
-                continue;
-            }
-            let (hard, new_hard) = (&log.state.hard, new.map(|it| &it.state.hard));
-            let [term, new_term] =
-                [hard.term, new_hard.and_then(|it| it.term)].map(Option::unwrap_or_default);
-            let has_other_vote =
-                hard.vote.is_some() && new_hard.is_none_or(|it| it.vote != hard.vote);
-            if term > new_term || (term == new_term && has_other_vote) {
-                self.term = self.term.max(hard.term);
+                // raftlog cannot decode the vote, so every record that may contain it must be unchanged.
+                // In a FastLog, those records may be older than the term and the vote.
+                let are_both_redb = own.format() == Format::Redb && after.format() == Format::Redb;
+                let are_records_current = are_both_redb || log.state.hard == new.state.hard;
+                let are_records_kept = log
+                    .state
+                    .stable
+                    .iter()
+                    .all(|(key, row)| new.state.stable.get(key) == Some(row));
+                self.is_uncertain |= !are_records_current || !are_records_kept;
+            } else if loses_vote(log, new) {
+                self.term = self.term.max(log.state.hard.term);
             }
         }
         Ok(())
     }
+
+    /// Records whether `own` is damaged, and whether its findings make the comparison uncertain.
+    fn add_damage(&mut self, own: &ReadLog) {
+        let findings = own.node.findings();
+        self.is_node_damaged |= findings.errors() > 0;
+        // A guess about the layout hides no row, and the rows are compared as bytes.
+        let unread = own.opened.store.unread();
+        let has_only_guesses = !unread.guesses.is_empty()
+            && unread.misfits.is_empty()
+            && unread.places_of_vote.is_empty()
+            && unread.absent_vote.is_none();
+        for finding in findings.iter() {
+            let is_guess = has_only_guesses
+                && !finding.is_error()
+                && matches!(finding.code, Code::MISSING_TERM | Code::UNDECODABLE);
+            self.is_uncertain |= !is_guess && may_hide_end(own, finding);
+        }
+    }
 }
 
 impl Gate<'_> {
-    /// For files that were not derived from the node: everything counts as lost that they are not proven
-    /// to contain.
+    /// For files that were not derived from the node. Whatever they are not proven to contain counts as
+    /// lost. If a node has several logs, the log that reaches furthest represents it.
     pub(super) fn by_contents(
         &self,
         node: &Node,
@@ -193,31 +221,27 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Forgone, StoreError> {
         let Some(after) = all_after.furthest() else {
+            // Nothing can be compared. That is safe only if the change expects no readable log, and
+            // replaces no data.
             let is_uncertain = change.unread_directory.is_none() || change.replaces_unread_data;
             return Ok(Forgone { is_uncertain, ..Forgone::default() });
         };
-        let own = before.furthest().map(|it| &it.node);
-        // A server's own tool founds a new cluster from a state file, and counts its entries anew.
+        let own = before.furthest().map(|log| &log.node);
         let is_foreign = change.lineage == Lineage::Foreign;
-        if is_foreign && !after.node.logs.iter().any(has_commands) {
-            let revision = |node: &NodeState| node.state.map(|it| it.revision);
-            let state = own.and_then(revision) > revision(&after.node);
-            let mut forgone = Forgone { state, ..Forgone::default() };
-            for log in own.iter().flat_map(|it| &it.logs).filter(|it| has_commands(it)) {
-                let unapplied = log.applied.unwrap_or_default().next();
-                forgone.add_entries(log, unapplied, log.last.map(|it| it.index));
-            }
-            return Ok(forgone);
+        let is_new_cluster = is_foreign && !after.node.logs.iter().any(has_commands);
+        if is_new_cluster {
+            return Ok(own.map(|own| Forgone::by_revision(own, &after.node)).unwrap_or_default());
         }
-        let is_unread = match own {
+
+        let has_unread_log = match own {
             Some(_) => before.read.len() < before.paths.len() || before.has_only_copy(),
             // The copy of a deleted log replaces nothing.
             None if is_foreign => false,
-            None => has_data(self.fs.as_ref(), &node.subject(self.fs.as_ref(), self.path, None)),
+            None => has_data(self.fs.as_ref(), &self.subject(node)),
         };
         let mut forgone = Forgone {
-            is_uncertain: is_unread,
-            is_node_damaged: is_unread,
+            is_uncertain: has_unread_log,
+            is_node_damaged: has_unread_log,
             stranger: identity::difference(node, own, &after.node, &change.lineage),
             ..Forgone::default()
         };
@@ -225,52 +249,81 @@ impl Gate<'_> {
         let is_one_file =
             change.unread_directory.as_ref().is_some_and(|path| self.fs.list(path).is_err());
         forgone.is_uncertain |= is_one_file && change.replaces_unread_data;
-        // An application whose log has no term keeps its term and vote in another file.
-        let has_vote_elsewhere = |log: &Log| {
-            log.last.is_some()
-                && log.state.hard.term.is_none()
-                && RecordedLayout::of(&log.state).is_some()
-                && before
-                    .read
-                    .iter()
-                    .all(|read| !has_unknown_vote(read.opened.store.as_ref(), &log.state))
-        };
+        // Another file that is replaced may have the vote.
         forgone.is_uncertain |= change.replaces_other_file
-            && own.is_some_and(|own| own.logs.iter().any(has_vote_elsewhere));
+            && own.is_some_and(|own| own.logs.iter().any(|log| has_vote_elsewhere(before, log)));
+
         for log in &before.read {
+            // The server may open the log at this path again, and then gains nothing from a longer log
+            // beside it.
+            let successor = all_after.read.iter().find(|new| self.has_same_path(new, log));
             let stranger = forgone.stranger.clone();
-            // The server may open this log again, and then gains nothing from a longer one beside it.
-            let real = |log: &ReadLog| resolved(self.fs.as_ref(), log.store());
-            let successor = all_after.read.iter().find(|it| real(it) == real(log));
-            forgone.add(log, successor.unwrap_or(after), observer)?;
-            // An application may just as well open a FastLog that comes back beside its redb log.
-            let is_new = |other: &&ReadLog| {
-                other.format() == Format::FastLog
-                    && before.read.iter().all(|own| real(own) != real(other))
-            };
-            if let Some(fastlog) = all_after.read.iter().find(is_new)
+            forgone.add_unproven(log, successor.unwrap_or(after), observer)?;
+            // A second log has a history of its own, which says nothing about the node's identity.
+            let is_main_log = own.is_some_and(|own| std::ptr::eq(own, &log.node));
+            if !is_main_log {
+                forgone.stranger = stranger;
+            }
+
+            // A revert may bring a FastLog back beside a redb log. The application may then open the
+            // FastLog, and miss the writes that only the redb log has.
+            let added_fastlog = all_after.read.iter().find(|new| {
+                new.format() == Format::FastLog
+                    && !before.read.iter().any(|old| self.has_same_path(old, new))
+            });
+            if let Some(fastlog) = added_fastlog
                 && successor.is_some()
                 && change.lineage == Lineage::Earlier
                 && has_own_writes(log.opened.store.as_ref(), fastlog.opened.store.as_ref())
             {
                 forgone.is_uncertain = true;
             }
-            // A second log has a history of its own, which says nothing about the node's identity.
-            if !own.is_some_and(|own| std::ptr::eq(own, &log.node)) {
-                forgone.stranger = stranger;
-            }
         }
+        // Files that the node had earlier never count as another member's.
         if change.lineage == Lineage::Earlier {
             forgone.stranger = None;
         }
         Ok(forgone)
     }
+
+    fn has_same_path(&self, log: &ReadLog, other: &ReadLog) -> bool {
+        self.real(log.store()) == self.real(other.store())
+    }
+}
+
+/// Whether the derived group `new` has a lower term than `log`, and that could lead to a second vote.
+fn loses_term(log: &Log, new: Option<&Log>) -> bool {
+    let term = log.state.hard.term;
+    let Some(new) = new else { return term > Some(Term::default()) };
+    // raftlog cannot read the term in every encoding that it writes.
+    let is_lower = new.state.hard.term.is_some() && new.state.hard.term < term;
+    // A sole voter cannot give its vote to two candidates.
+    is_lower && new.is_only_voter() != Some(true)
+}
+
+/// Whether `new` has a lower term than `log`, or lacks the vote that `log` has cast in the same term.
+fn loses_vote(log: &Log, new: Option<&Log>) -> bool {
+    let hard = &log.state.hard;
+    let term = hard.term.unwrap_or_default();
+    let new_term = new.and_then(|new| new.state.hard.term).unwrap_or_default();
+    let lacks_vote = hard.vote.is_some() && new.is_none_or(|new| new.state.hard.vote != hard.vote);
+    term > new_term || (term == new_term && lacks_vote)
+}
+
+/// An application whose `log` has entries but no term keeps its term and vote in another file, unless
+/// they are in a record that raftlog cannot decode.
+fn has_vote_elsewhere(before: &NodeLogs, log: &Log) -> bool {
+    log.last.is_some()
+        && log.state.hard.term.is_none()
+        && RecordedLayout::of(&log.state).is_some()
+        && !before.read.iter().any(|read| has_unknown_vote(read.opened.store.as_ref(), &log.state))
 }
 
 pub(super) fn by_group(node: &NodeState) -> BTreeMap<&GroupId, &Log> {
     node.logs.iter().map(|log| (&log.group, log)).collect()
 }
 
+/// The first index that `log` does not reach.
 fn first_after(log: Option<&Log>) -> Option<LogIndex> {
     log.map(end_of).unwrap_or_default().next()
 }
@@ -280,13 +333,16 @@ fn has_commands(log: &Log) -> bool {
     counts.any(|(kind, count)| *kind == EntryKind::Command && count > 0)
 }
 
-/// Whether the last index and the term of `node` are its own. Damage can make either absurdly high, and
+/// Whether the last index and the term of `node` can be trusted. Damage can make either absurdly high, and
 /// so can the snapshot of another cluster.
 pub(super) fn has_reliable_extent(node: &NodeState) -> bool {
     let findings = node.findings();
-    let is_wrong = |it: &Finding| {
-        it.is_error()
-            && matches!(it.code, Code::WRONG_INDEX | Code::UNFIT_INDEX | Code::IMPOSSIBLE_STATE)
+    let is_wrong = |finding: &Finding| {
+        finding.is_error()
+            && matches!(
+                finding.code,
+                Code::WRONG_INDEX | Code::UNFIT_INDEX | Code::IMPOSSIBLE_STATE
+            )
     };
     !findings.iter().any(is_wrong) && mixed_up_path(&findings).is_none()
 }
@@ -306,6 +362,7 @@ fn has_state(new: &NodeState, own: StateMark, overlap: &Overlap) -> bool {
     let has_common_history = overlap.same_commands > 0;
     let Some(new) = new.state else { return has_common_history || own.revision <= EMPTY };
     match (own.contents, new.contents) {
+        // The digests are comparable only if they cover the same revisions.
         (Some((own_start, own_digest)), Some((start, digest)))
             if (own.revision, own_start) == (new.revision, start) =>
         {
@@ -320,7 +377,8 @@ fn has_state(new: &NodeState, own: StateMark, overlap: &Overlap) -> bool {
     }
 }
 
-/// Whether `log` may have had later entries or a later vote than those that can be read.
+/// Whether `finding` shows that `log` may have had later entries or a later vote than those that can be
+/// read.
 fn may_hide_end(log: &ReadLog, finding: &Finding) -> bool {
     let is_state_lost =
         matches!(finding.code, Code::MISSING_TERM | Code::LOW_TERM | Code::IMPOSSIBLE_STATE);
@@ -329,8 +387,8 @@ fn may_hide_end(log: &ReadLog, finding: &Finding) -> bool {
     let is_before_end =
         log.format() == Format::BoltDb && finding.index.is_some() && finding.index < last;
     let is_in_log = finding.file().is_none_or(|file| file.starts_with(log.store()));
-    finding.severity > Severity::Info
-        && (is_state_lost || (finding.code.hides_entries() && is_in_log && !is_before_end))
+    let may_hide_last_entries = finding.code.hides_entries() && is_in_log && !is_before_end;
+    finding.severity > Severity::Info && (is_state_lost || may_hide_last_entries)
 }
 
 /// Whether a server may have written anything at `path`. A new volume has only empty or hidden
@@ -340,7 +398,9 @@ fn has_data(fs: &dyn Fs, path: &Path) -> bool {
         path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
     };
     let is_used = |path: &PathBuf| {
-        !is_hidden(path) && !is_reserved(fs, path) && !fs.list(path).is_ok_and(|it| it.is_empty())
+        !is_hidden(path)
+            && !is_reserved(fs, path)
+            && !fs.list(path).is_ok_and(|names| names.is_empty())
     };
     fs.list(path).map_or(true, |names| names.iter().any(is_used))
 }

@@ -1,47 +1,76 @@
 //! The gate that every change passes before the executor carries it out.
 //!
-//! The gate sees the node as it is and as it would be, and does not know which command has asked. It
-//! refuses a result on which the server cannot start (`start`), and finds out what the operator must allow
-//! (`loss`, `identity`). `undo` applies the same comparison to the old files of earlier changes.
+//! The gate does not know which command has asked. It compares the node as it is with a *preview*: an
+//! overlay that shows the node as it would be (`change/preview.rs`). A change states where its new
+//! files come from (`Lineage`), and whether the server must start afterwards (`Goal`). Only this crate
+//! sets these two; a command uses a named constructor of `Change`.
 //!
-//! A dry run passes the gate twice: with its plan, and then with a result that the real job has written to
-//! memory (`Gate::rehearse`), unless that result is too large.
+//! # What the gate refuses
 //!
-//! `change/preview.rs` provides the overlay that shows the result. A change states only where its
-//! files come from (`Lineage`), and whether the server must start afterwards (`Goal`). Only this
-//! crate sets these two; a command uses a named constructor of `Change`.
+//! `Gate::execute` applies these rules in this order. The operator can override only the last.
+//!
+//! 1. The node must have no unfinished change, and must not be a copy inside the named directory.
+//! 2. If the goal is `Starts`, the server must be able to read the format of the new log
+//!    (`Unreadable`).
+//! 3. The server must be able to start on the preview (`NoStart`). The goal `Any` skips this rule, and
+//!    `NoNewError` tolerates the errors that the node already has. `start` lists two more exceptions.
+//! 4. The operator must have allowed every loss (`Consent`), whether the change declares it or the gate
+//!    finds it. Each of the four losses is allowed separately:
+//!    - `entries` and `vote`: the node has entries, writes in its state file, a term or a vote that the
+//!      preview lacks. If that cannot be ruled out, both count as lost (`loss`).
+//!    - `identity`: the new files are those of another member or cluster (`identity`, `overlap`).
+//!    - `other_files`: the change takes files outside the node that may belong to another program
+//!      (`other_files`).
+//!
+//! `judge` runs rules 2 and 3, and collects the losses. `procedures` and `later_state` refuse nothing:
+//! they add *conditions*, which tell the operator what to observe before the node starts.
+//!
+//! A dry run passes the gate twice: with its plan, and then with a result that the real job has written
+//! to memory (`Gate::rehearse`), unless that result is too large. A plan whose new files do not exist
+//! has no preview. Rule 3 then refuses only a conversion that would keep the node's errors, and the
+//! logs are not compared.
+//!
+//! # Old files
+//!
+//! The executor keeps the files that a change replaces. These are the *old files* of that change.
+//!
+//! - `undo` restores them. If the server has run since, or the old files have changed, the revert is a
+//!   change of its own, whose losses must be allowed as in rule 4.
+//! - `deletion` refuses to delete them while the node may need them. It has its own list of rules, and
+//!   uses `continuation` and `removals`.
+//!
+//! Both rely on `position`, which records how far the node's logs reach after a change.
 
+mod continuation;
+mod deletion;
 mod identity;
+mod judge;
 mod later_state;
 mod loss;
 mod other_files;
 mod overlap;
+mod position;
 pub(crate) mod procedures;
 mod removals;
 mod start;
 mod undo;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::change::{self, Change, Changed, Goal, Lease, Lineage, Node, Origin, Preview};
+use crate::change::{self, Change, Changed, Lease, Node, Origin};
 use crate::event::Observer;
-use crate::migrate::layout_file::confirmed_in;
 use crate::model::change::Losses;
 use crate::model::{Finding, GroupId};
 use crate::node::describe_groups;
 use crate::node::logs::NodeLogs;
 use crate::store::journal::resolved;
-use crate::store::open::kept_log;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::{Format, Level, OpenOptions, OpenStore, Owner, StoreError};
-use crate::verify::Answer;
-use crate::vfs::{Clock, Fs, parent_of};
+use crate::store::{Format, Level, OpenOptions, Owner, StoreError};
+use crate::vfs::{Clock, Fs};
 
 pub use loss::Forgone;
+pub use position::has_advanced;
 pub(crate) use start::refuse_format;
-pub use undo::has_advanced;
 
 /// The gate of one node.
 #[derive(Clone, Copy)]
@@ -62,6 +91,7 @@ pub struct Gate<'g> {
 pub struct Judged {
     /// The change, with all its losses and conditions.
     pub change: Change,
+    /// The losses that the gate has found, in detail.
     pub forgone: Forgone,
     /// If it undoes a conversion: the format to which the log can be converted back without a loss.
     pub converts_back: Option<Format>,
@@ -86,7 +116,8 @@ impl Judged {
         !beside.chain(&self.logs_at_risk).all(is_own)
     }
 
-    /// The format of the older log that the change installs, if the node's only log has another.
+    /// The format of the older log that the change installs, if the node has a single log, and
+    /// that log has another format.
     fn format_to_convert_back(&self, fs: &dyn Fs, current: &NodeLogs) -> Option<Format> {
         let [only] = current.read.as_slice() else { return None };
         let older = self.change.new_log.as_ref()?.format;
@@ -94,7 +125,7 @@ impl Judged {
     }
 }
 
-/// Why a change has not passed.
+/// Why the gate refuses. The variants from `Damaged` on refuse only the deletion of old files.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -173,8 +204,8 @@ impl Gate<'_> {
         self.pass(lease, origin, judged, observer)
     }
 
-    /// Ends a dry run whose plan has passed. `write` does the work of the real job behind the gate that it is
-    /// given, whose file system keeps all writes in memory. Returns the report on that result.
+    /// Ends a dry run whose plan has passed. `write` does the work of the real job, with a gate whose
+    /// file system keeps all writes in memory. Returns the report on that result.
     pub(crate) fn rehearse<E: From<Error>>(
         &self,
         lease: &mut Lease<'_>,
@@ -185,11 +216,13 @@ impl Gate<'_> {
         let memory = lease.write_to_memory();
         let real = Gate { fs: &memory, dry_run: false, ..*self };
         let change = write(&real, lease, observer)?;
-        let (changed, _) =
-            Gate { dry_run: true, ..real }.execute(lease, origin, &change, observer)?;
+        let dry = Gate { dry_run: true, ..real };
+        let (changed, _) = dry.execute(lease, origin, &change, observer)?;
         Ok(changed)
     }
 
+    /// Refuses the losses that the operator has not allowed. Then carries out the change, or only
+    /// reports it in a dry run.
     fn pass(
         &self,
         lease: &mut Lease<'_>,
@@ -198,6 +231,7 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(Changed, Forgone), Error> {
         let mut allowed = self.allowed;
+        // The operator has already given up the position of these groups, but of no other group.
         allowed.entries |=
             judged.forgone.has_only_entries_of(&judged.change.groups_that_lose_position);
         if judged.change.losses.beyond(allowed) != Losses::NONE {
@@ -217,194 +251,29 @@ impl Gate<'_> {
         Ok((lease.node().name_linked_paths(changed), judged.forgone))
     }
 
-    /// Compares `node` with what `change` would make of it. If a dry run has not written the new files,
-    /// only the plan is judged.
-    ///
-    /// # Errors
-    /// `Unreadable` or `NoStart`, or if a file cannot be read.
-    pub fn judge(
-        &self,
-        node: &Node,
-        change: &Change,
-        observer: &mut dyn Observer,
-    ) -> Result<Judged, Error> {
-        self.judge_with(node, None, change, observer)
+    /// The path at which `node` is checked as it is now.
+    fn subject(&self, node: &Node) -> PathBuf {
+        node.subject(self.fs.as_ref(), self.path, None)
     }
 
-    /// `checked` is the node's log, if the job still has it open.
-    fn judge_with(
-        &self,
-        node: &Node,
-        checked: Option<OpenStore>,
-        change: &Change,
-        observer: &mut dyn Observer,
-    ) -> Result<Judged, Error> {
-        let mut server = node.description().and_then(|it| it.server());
-        let check_format = |server| match &change.new_log {
-            Some(log) if change.goal == Goal::Starts => refuse_format(server, log.format),
-            _ => Ok(()),
-        };
-        check_format(server)?;
-        let is_backup = matches!(change.lineage, Lineage::Backup { .. });
-        let mut judged = Judged {
-            change: change.clone(),
-            forgone: Forgone::default(),
-            converts_back: None,
-            is_cure: false,
-            has_errors: false,
-            foreseen: Vec::new(),
-            is_only_plan: true,
-            logs_at_risk: Vec::new(),
-        };
-        if let Some(preview) = Preview::of(&node.seen_in(self.fs), change, self.dry_run, observer)?
-        {
-            judged.is_only_plan = false;
-            let open = &ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
-            let now = Gate { path: change.current_log.as_deref().unwrap_or(self.path), ..*self };
-            let before = match &change.current_log {
-                Some(log) => self.read_alone(log, observer)?,
-                None => Gate { open, ..*self }
-                    .logs_at_risk(node, checked, change, &preview, observer)?,
-            };
-            let of_node = before
-                .read
-                .iter()
-                .filter_map(|log| confirmed_in(log.opened.store.as_ref(), self.open));
-            judged.change.redb_layout =
-                ConfirmedLayout::choose(change.redb_layout.clone().into_iter().chain(of_node));
-            let open = &ConfirmedLayout::added_to(judged.change.redb_layout.as_ref(), self.open);
-            let with_layout = Gate { open, ..*self };
-            let new_log = change.new_log_path();
-            let path = node.subject(preview.fs.as_ref(), self.path, new_log);
-            let report = with_layout.verify(&preview.fs, &path, new_log, observer)?;
-            // Some servers are recognised only by their entries.
-            server = report.node.as_ref().and_then(|it| it.server).or(server);
-            check_format(server)?;
-            // The application has run on the files of its backup, however raftlog reads them.
-            let is_as_backed_up = is_backup
-                && report.problem.is_none()
-                && report
-                    .node
-                    .as_ref()
-                    .is_some_and(|after| after.has_only_interpreted(report.findings.iter()));
-            if !is_as_backed_up {
-                now.refuse_unless_it_starts(node, change.goal, &report, observer)?;
-            }
-            judged.has_errors = report.findings.errors() > 0 || report.problem.is_some();
-            judged.foreseen = start::foreseen(preview.fs.as_ref(), &report);
-            // Afterwards the layout is that of the journal, on which the search may improve.
-            let binding = judged.change.redb_layout.clone().filter(|layout| layout.is_binding);
-            if !judged.foreseen.is_empty()
-                && let Some(layout) = binding
-            {
-                let open = &ConfirmedLayout::added_to(Some(&layout.not_binding()), self.open);
-                let later = Gate { open, ..*self }.verify(&preview.fs, &path, new_log, observer)?;
-                judged.foreseen = start::foreseen(preview.fs.as_ref(), &later);
-            }
-            if change.lineage == Lineage::Earlier && report.findings.errors() > 0 {
-                judged.change.conditions.push(procedures::STILL_DAMAGED.to_owned());
-            }
-            judged.is_cure = report.start.as_ref().is_some_and(|it| it.answer == Answer::Yes);
-            judged.change.position = report.node.as_ref().map(|it| undo::position([it]));
-            judged.change.fastlog_id =
-                report.description().and_then(|log| removals::fastlog_id(preview.fs.as_ref(), log));
-            judged.change.ends = report.node.as_ref().map(undo::ends).unwrap_or_default();
-            judged.logs_at_risk.clone_from(&before.paths);
-            if change.lineage == Lineage::Derived {
-                judged.forgone = Forgone::by_extent(&before, &report);
-            } else {
-                let after = with_layout.read(&preview.fs, &path, Level::Full, observer)?;
-                judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
-                // The node has none of these errors, so they may be real, and its files may be the better ones.
-                judged.forgone.is_uncertain |=
-                    is_as_backed_up && !before.read.is_empty() && !judged.forgone.is_node_damaged;
-                let conditions =
-                    procedures::for_older_files(node, &before, after.furthest(), &judged);
-                judged.change.conditions.extend(conditions);
-                if is_backup && !judged.forgone.is_node_damaged {
-                    judged.converts_back = judged.format_to_convert_back(self.fs.as_ref(), &before);
-                }
-            }
-        } else if change.goal == Goal::Starts
-            && let Some(log) = &change.new_log
-        {
-            self.refuse_hopeless_conversion(node, log.format, observer)?;
-        }
-        judged.forgone.other_files.clone_from(&change.other_files);
-        judged.change.losses = change.losses.and(judged.forgone.losses());
-        // An empty disk loses nothing to a backup, but the clients may have seen later writes.
-        let losses = if is_backup { Losses::ALL } else { judged.change.losses };
-        procedures::end_with_step_of(server, losses, &mut judged.change.conditions);
-        Ok(judged)
+    /// `path` with its symbolic links resolved.
+    fn real(&self, path: &Path) -> PathBuf {
+        resolved(self.fs.as_ref(), path)
     }
 
+    /// Reads every log of the node at `path`.
     fn read(
         &self,
-        fs: &Arc<dyn Fs>,
         path: &Path,
         level: Level,
         observer: &mut dyn Observer,
     ) -> Result<NodeLogs, StoreError> {
-        NodeLogs::read(fs, self.clock, path, self.open, level, observer)
+        NodeLogs::read(self.fs, self.clock, path, self.open, level, observer)
     }
 
     /// Reads the log at `path` without the files beside it.
     fn read_alone(&self, path: &Path, observer: &mut dyn Observer) -> Result<NodeLogs, StoreError> {
         let alone = OpenOptions { alone: true, ..self.open.clone() };
         NodeLogs::read(self.fs, self.clock, path, &alone, Level::Quick, observer)
-    }
-
-    /// The log of `node`, and each further log that the change replaces or removes.
-    fn logs_at_risk(
-        &self,
-        node: &Node,
-        checked: Option<OpenStore>,
-        change: &Change,
-        preview: &Preview,
-        observer: &mut dyn Observer,
-    ) -> Result<NodeLogs, StoreError> {
-        let real = |path: &Path| resolved(self.fs.as_ref(), path);
-        // The job that has derived a new log has checked the old one.
-        let is_derived = change.lineage == Lineage::Derived;
-        let is_checked = is_derived && change.new_log.is_some();
-        let level = if is_checked { Level::Quick } else { Level::Full };
-        let path = node.subject(self.fs.as_ref(), self.path, None);
-        let mut logs = match checked.filter(|log| log.description.path == path) {
-            Some(log) => {
-                NodeLogs::of(Ok(log), self.fs, self.clock, &path, self.open, level, observer)?
-            }
-            None => self.read(self.fs, &path, level, observer)?,
-        };
-        if logs.paths.len() > 1 {
-            logs.paths.retain(|log| preview.touches(&real(log)));
-            logs.read.retain(|log| preview.touches(&real(log.store())));
-        }
-        let Some(first) = logs.read.first().map(|it| it.opened.description.clone()) else {
-            return Ok(logs);
-        };
-        let folder = real(parent_of(&first.store));
-        // A log that is a directory may be replaced file by file.
-        let in_folder = |path: &PathBuf| {
-            path.ancestors().find(|it| it.parent() == Some(&folder)).map(Path::to_owned)
-        };
-        let mut beside = BTreeSet::new();
-        if !is_derived {
-            beside.extend(preview.replaced.iter().filter_map(in_folder));
-        }
-        // The log in use is known to continue these.
-        let continued: Vec<PathBuf> =
-            first.findings.iter().filter_map(kept_log).map(real).collect();
-        for other in first.other_logs.iter().chain(&beside).map(|it| real(it)) {
-            let is_known =
-                continued.contains(&other) || logs.paths.iter().any(|it| real(it) == other);
-            if !is_known && preview.touches(&other) {
-                let found = self.read_alone(&other, observer)?.read.pop();
-                if let Some(found) = found.filter(|it| it.store() == other) {
-                    logs.read.push(found);
-                    logs.paths.push(other);
-                }
-            }
-        }
-        Ok(logs)
     }
 }

@@ -1,14 +1,18 @@
 //! Finds the files of other programs that a change would take from a disk outside the node.
+//!
+//! The operator must allow that with `other_files`. A file does not count if it is known to be the
+//! node's, or if the change keeps it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::change::{Change, Lineage, Node, Preview};
+use super::judge::is_backup;
+use super::{Error, Gate, Judged};
+use crate::change::{Change, Node, Preview};
 use crate::event::Observer;
-use crate::gate::{Error, Gate, Judged};
 use crate::model::change::Losses;
 use crate::store::Level;
-use crate::store::journal::{Recorded, resolved};
+use crate::store::journal::Recorded;
 use crate::store::node_files::OwnFiles;
 
 impl Gate<'_> {
@@ -22,7 +26,7 @@ impl Gate<'_> {
     ) -> Result<(), Error> {
         let mut change = judged.change.clone();
         // A restore has listed them already, because it can leave some of them alone.
-        if matches!(change.lineage, Lineage::Backup { .. }) {
+        if is_backup(&change) {
             return Ok(());
         }
         if self.dry_run {
@@ -42,7 +46,10 @@ impl Gate<'_> {
         if taken.is_empty() {
             return Ok(());
         }
-        let (fs, own_files) = (self.fs.as_ref(), self.own_files(node, &change, observer)?);
+
+        // Each file is reported by its topmost ancestor that is not among the node's files.
+        let fs = self.fs.as_ref();
+        let own_files = self.own_files(node, &change, observer)?;
         let lacks = |path: &&Path| own_files.lacks(fs, path);
         let mut other_files = BTreeSet::new();
         for file in &taken {
@@ -60,12 +67,12 @@ impl Gate<'_> {
         Ok(())
     }
 
-    /// The real path of the directory that counts as `node`. The operator may have named one above its
+    /// The real path of the directory that counts as `node`. The operator may have named a directory above its
     /// data directory, which may then lie behind a link.
     fn top_of(&self, node: &Node) -> PathBuf {
         let data_dir = node.description().and_then(|found| found.data_dir.as_deref());
         if data_dir.is_some_and(|dir| dir.starts_with(self.path) && dir != self.path) {
-            resolved(self.fs.as_ref(), self.path)
+            self.real(self.path)
         } else {
             node.home().to_owned()
         }
@@ -79,14 +86,15 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<OwnFiles, Error> {
         let fs = self.fs.as_ref();
-        let logs =
-            self.read(self.fs, &node.subject(fs, self.path, None), Level::Quick, observer)?;
+        let logs = self.read(&self.subject(node), Level::Quick, observer)?;
         let read = logs.read.iter().flat_map(|log| OwnFiles::of_log(log.opened.store.as_ref()));
         let log_files: Vec<PathBuf> = read.map(Path::to_owned).collect();
         let mut state = node.watched();
         state.extend(change.new_log.iter().map(|log| log.path.clone()));
         let mut own_files = OwnFiles::new(fs, &self.top_of(node), state, log_files);
-        if let Some((found, files)) = node.description().zip(node.files()) {
+        if let Some(found) = node.description()
+            && let Some(files) = node.files()
+        {
             own_files.add_those_of(files);
             own_files.add_by_name(fs, &found.store, found.format);
         }

@@ -1,4 +1,4 @@
-//! Counts what the entries that two logs both have say about their history.
+//! Compares two logs at the indexes that both have, to find out whether they share a history.
 
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{EntryKind, LogIndex, LogState};
@@ -41,7 +41,7 @@ impl Overlap {
         );
         let stopped = |_| StoreError::Stopped;
         let mut meter = Meter::start(Phase::Comparing, None, None, observer).map_err(stopped)?;
-        let begins_with_cluster = log.first.is_some_and(|it| it.index.0 <= 1);
+        let begins_with_cluster = log.first.is_some_and(|first| first.index.0 <= 1);
         let mut overlap = Overlap::default();
         for pair in relation.pairs(Walk::Readable)? {
             let pair = pair?;
@@ -66,12 +66,12 @@ impl Overlap {
         Ok(overlap)
     }
 
-    /// Whether the same indexes and terms name other commands. Damage changes only a few entries.
+    /// Whether the same indexes and terms have different commands. Damage changes only a few entries.
     pub fn is_other_cluster(&self) -> bool {
         self.other_commands > self.same_commands.max(1)
     }
 
-    /// The first entry from which on the logs have different histories. Equal last entries show that a
+    /// The entry at which the histories of the logs diverge. Equal last entries show that a
     /// single earlier difference is only a damaged payload.
     pub fn divergence(&self) -> Option<LogIndex> {
         let is_damage = self.has_last && !self.has_other_term && self.other_commands <= 1;

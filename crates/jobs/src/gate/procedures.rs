@@ -1,8 +1,8 @@
 //! What the operator must observe after a change, whichever command has made it.
 
+use super::judge::is_backup;
+use super::{Judged, position};
 use crate::change::{Lineage, Node};
-use crate::gate::Judged;
-use crate::gate::undo::position;
 use crate::model::change::Losses;
 use crate::node::logs::{NodeLogs, ReadLog};
 use crate::node::{Log, NodeState};
@@ -27,7 +27,8 @@ pub const COMPARE_UNKNOWN_GROUPS: &str = "If the application has several Raft gr
 const NOTHING_LOST: &str = "The restore loses no entry and no vote. Start the node with the build or the \
     configuration that it had at the time of the backup";
 
-/// When it is safe to start a node that gets files from an earlier time.
+/// The conditions under which it is safe to start a node that gets files from an earlier time: from a
+/// backup, or from a revert that loses something.
 pub(super) fn for_older_files(
     node: &Node,
     before: &NodeLogs,
@@ -35,19 +36,20 @@ pub(super) fn for_older_files(
     judged: &Judged,
 ) -> Vec<String> {
     let Judged { change, forgone, .. } = judged;
-    let is_backup = matches!(change.lineage, Lineage::Backup { .. });
-    let is_rollback = change.lineage == Lineage::Earlier && forgone.losses() != Losses::NONE;
-    if !is_backup && !is_rollback {
+    let is_backup = is_backup(change);
+    let is_lossy_revert = change.lineage == Lineage::Earlier && forgone.losses() != Losses::NONE;
+    if !is_backup && !is_lossy_revert {
         return Vec::new();
     }
-    let nodes = before.read.iter().chain(after).map(|it| &it.node);
-    let has = |voters| nodes.clone().any(|it| it.voters() == voters);
-    let memberships = nodes.clone().flat_map(|it| &it.logs).filter_map(Log::last_known_membership);
-    let count = memberships.flat_map(|it| it.voter_sets()).map(|it| it.len()).max();
-    let voters = match count {
+    let nodes = before.read.iter().chain(after).map(|log| &log.node);
+    let is_sole_voter = nodes.clone().any(|node| node.voters() == Voters::Sole);
+    let logs = nodes.clone().flat_map(|node| &node.logs);
+    let voter_sets =
+        logs.filter_map(Log::last_known_membership).flat_map(|members| members.voter_sets());
+    let voters = match voter_sets.map(|voters| voters.len()).max() {
         Some(count @ 2..) => format!("This node is one of {count} voters. "),
-        // The cluster may have grown in entries that cannot be read.
-        _ if has(Voters::Sole) && !forgone.is_uncertain => return Vec::new(),
+        // A sole voter needs no condition, unless the cluster may have grown in unreadable entries.
+        _ if is_sole_voter && !forgone.is_uncertain => return Vec::new(),
         _ => String::new(),
     };
     if is_backup && keeps_position(node, before, after, judged) {
@@ -92,7 +94,7 @@ fn keeps_position(
     is_intact
         && was_only_converted
         && judged.forgone.losses() == Losses::NONE
-        && position([&before.node]) == position([&after.node])
+        && position::digest([&before.node]) == position::digest([&after.node])
 }
 
 /// Ends `conditions` with what `server` needs after it has gone back to an earlier state.
@@ -104,7 +106,7 @@ pub(crate) fn end_with_step_of(
     if let Some(step) = server.and_then(Owner::step_after_going_back)
         && (losses.entries || losses.identity)
     {
-        conditions.retain(|it| it != step);
+        conditions.retain(|condition| condition != step);
         conditions.push(step.to_owned());
     }
 }

@@ -1,4 +1,4 @@
-//! Tells a group that the application has removed from one that the node has lost.
+//! Distinguishes a group that the application has removed from a group that the node has lost.
 //!
 //! A FastLog never uses the number of a group twice, so a number without a group shows a removal. A
 //! conversion or a rewrite numbers the groups from 1, in the order of its source. Other formats
@@ -66,6 +66,7 @@ impl Numbering {
         let fits = |(group, number): (&GroupId, &u64)| {
             *number > last || earlier.get(group) == Some(number)
         };
+        // If a number now belongs to another group, the numberings are unrelated, and show no removal.
         if !self.present.iter().all(fits) {
             return Vec::new();
         }
@@ -147,8 +148,8 @@ impl GroupHistory {
                 None => later.removed(&positions, is_from_change),
             };
             // The number of a group that the change has left out belongs to another group.
-            if let Some(ends) =
-                change.journal.ends.as_ref().filter(|_| change.journal.loses_entries)
+            if change.journal.loses_entries
+                && let Some(ends) = &change.journal.ends
             {
                 removed.retain(|group| ends.iter().any(|end| group_of(end) == *group));
             }
@@ -165,7 +166,7 @@ fn id_of(anchor: &Anchor) -> String {
     format!("{:032x}", u128::from_be_bytes(anchor.uid.0))
 }
 
-/// Tells the FastLog `log` from any conversion of it, but not from a copy of its files.
+/// An id that distinguishes the FastLog `log` from any conversion of it, but not from a copy of its files.
 pub(super) fn fastlog_id(fs: &dyn Fs, log: &Recognised) -> Option<String> {
     if log.format != Format::FastLog {
         return None;
