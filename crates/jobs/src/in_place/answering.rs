@@ -1,18 +1,16 @@
 //! Records answers for the rollback in a node that is already converted, so that nobody has to remember them.
 
-use std::path::Path;
-
-use crate::change::{Change, Changed, Goal, Lease, Log, Origin};
+use super::{Conversion, amended_copy, edit_of, refused};
+use crate::change::{Changed, Lease, Origin};
 use crate::event::Observer;
 use crate::gate::{self, Gate};
-use crate::in_place::{Conversion, amended_copy};
 use crate::migrate::{self, Request, layout_file};
 use crate::model::LogState;
 use crate::model::change::Action;
 use crate::store::embedded::Answers;
 use crate::store::open::app_files::states_of;
 use crate::store::redb::described::LogLayout;
-use crate::store::{Format, OpenStore, StoreError};
+use crate::store::{Format, OpenStore};
 
 #[doc(hidden)]
 impl Conversion {
@@ -45,14 +43,9 @@ impl Conversion {
         migrate::refuse_wrong_answers(gate.fs.as_ref(), &rollback, log.into())?;
         let fastlog = &log.description.store;
         if !states_of(log.store.as_ref()).iter().all(|(_, state)| Answers::fit_into(state)) {
-            return Err(StoreError::Refused {
-                path: fastlog.clone(),
-                what:
-                    "this log has no place for answers, because its groups have notes of their own"
-                        .to_owned(),
-                next_step: "give these flags to the rollback instead".to_owned(),
-            }
-            .into());
+            let what =
+                "this log has no place for answers, because its groups have notes of their own";
+            return Err(refused(fastlog, what, "give these flags to the rollback instead").into());
         }
         let copy = lease.scratch(gate.dry_run)?;
         let actions = if gate.dry_run {
@@ -61,13 +54,6 @@ impl Conversion {
             let amend = |_: &_, state: &mut LogState| answers.record_in(state);
             amended_copy::write(gate.fs, fastlog, &copy, &amend, observer)?
         };
-        Ok(gate.execute(lease, origin, &change_of(fastlog, actions), observer)?.0)
+        Ok(gate.execute(lease, origin, &edit_of(fastlog, Format::FastLog, actions), observer)?.0)
     }
-}
-
-fn change_of(fastlog: &Path, actions: Vec<Action>) -> Change {
-    let mut change = Change::of(actions);
-    change.new_log = Some(Log::new(fastlog, Format::FastLog));
-    change.goal = Goal::NoNewError;
-    change
 }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use crate::change::{Change, Changed, Goal, Lease, Log, Origin};
+use super::{edit_of, refused};
+use crate::change::{Changed, Lease, Origin};
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::gate::{self, Gate};
 use crate::model::change::Action;
@@ -38,7 +39,7 @@ pub struct Withdrawal {
 }
 
 impl Withdrawal {
-    /// Withdraws the grants in `log`, which is that of the locked node.
+    /// Withdraws the grants in the `log` of a locked node.
     ///
     /// # Errors
     /// If the log is a server's, is damaged, or cannot be replaced.
@@ -55,13 +56,10 @@ impl Withdrawal {
             return Err(StoreError::from(damage.clone()).into());
         }
         if node.application.is_none() {
-            return Err(StoreError::Refused {
-                path: path.clone(),
-                what: "this is not the log of an application on openraft, so it has no grants"
-                    .to_owned(),
-                next_step: "compare all nodes, and follow the printed steps".to_owned(),
-            }
-            .into());
+            let what = "this is not the log of an application on openraft, so it has no grants";
+            return Err(
+                refused(path, what, "compare all nodes, and follow the printed steps").into()
+            );
         }
 
         let is_redb = log.description.format == Format::Redb;
@@ -89,9 +87,7 @@ impl Withdrawal {
         }
 
         let edits = RecordEdits::of(log.store.as_ref(), path, &new_records)?;
-        let mut change = Change::of(write_copies(gate, lease, &edits, observer)?);
-        change.new_log = Some(Log::new(path, Format::Redb));
-        change.goal = Goal::NoNewError;
+        let change = edit_of(path, Format::Redb, write_copies(gate, lease, &edits, observer)?);
         let (changed, _) = gate.execute(lease, origin, &change, observer)?;
         Ok(Withdrawal { groups: new_records.len(), warnings, changed: Some(changed) })
     }

@@ -5,6 +5,18 @@
 //! the redb file, it is kept, and only that file is retired. If the node is already converted, the FastLog
 //! records the layout and the keys of the request for its rollback.
 //!
+//! [`Conversion::run`] does the first of these that applies:
+//!
+//! 1. It finishes the same conversion, if that was interrupted. Any other unfinished change is refused.
+//! 2. It changes nothing, if the same conversion is already complete.
+//! 3. If the FastLog lies beside the redb file (`two_logs`), it *retires* that file: it replaces the file
+//!    with a *placeholder*, a small file that leads to the FastLog (`retirement`).
+//! 4. If the log is already the requested FastLog, it records any new *answers*: the layout and the keys
+//!    that a rollback needs (`answering`).
+//! 5. It plans the paths (`plan`), copies the log, and passes the change to the gate.
+//!
+//! Steps 3 and 4 write their FastLog with `amended_copy`. `grants` is a separate job for openraft.
+//!
 //! ```
 //! use std::sync::Arc;
 //!
@@ -37,13 +49,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::change::{self, Change, Lease, Node, Origin};
+use crate::change::{self, Change, Goal, Lease, Log, Node, Origin};
 use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
 use crate::model::Severity;
 use crate::model::bytes::crc32;
-use crate::model::change::Losses;
+use crate::model::change::{Action, Losses};
 use crate::rehearsal::SOURCE_BYTES_MAX;
 use crate::source::fastlog_behind;
 use crate::store::journal::Status;
@@ -188,9 +200,10 @@ impl Conversion {
         let node = Node::at(fs, path, open)?;
         let mut lease = Lease::take(self.prepare(node, two_logs.as_ref()), clock)?;
         let origin = self.origin();
-        let unfinished = lease.node().unfinished();
-        if unfinished
-            .is_some_and(|change| origin.has_made(change) && change.status == Status::Applying)
+
+        if let Some(change) = lease.node().unfinished()
+            && origin.has_made(change)
+            && change.status == Status::Applying
         {
             return Ok(Converted { changed: lease.finish(dry_run, observer)?, outcome: None });
         }
@@ -198,6 +211,7 @@ impl Conversion {
         if let Some(changed) = lease.repetition(&origin, observer)? {
             return Ok(Converted { changed, outcome: None });
         }
+
         let gate = Gate { fs, clock, open, path, allowed: Losses::NONE, dry_run };
         if let Some(logs) = &two_logs {
             let retirement = Retirement::plan(&gate, logs, self, observer)?;
@@ -215,19 +229,21 @@ impl Conversion {
             };
             return Ok(Converted { changed, outcome: None });
         }
-        let conversion = self.with_recorded_state(fs.as_ref(), &source);
+
+        let mut conversion = self.with_recorded_state(fs.as_ref(), &source);
         let (outcome, change) = conversion.write(&gate, &mut lease, &source, observer)?;
+        // The copy has already refused every loss that the operator has not allowed.
         let gate = Gate { allowed: change.losses, ..gate };
         if !conversion.is_rehearsed(&source, &outcome.migration.plan) {
             conversion.pass_on(source, &mut lease);
             let (changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
             return Ok(Converted { changed, outcome: Some(outcome) });
         }
+        // A dry run passes the gate with its plan, and then with a real copy in memory.
         let (mut changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;
-        let mut real = conversion;
-        real.request.dry_run = false;
+        conversion.request.dry_run = false;
         let rehearsed = gate.rehearse(&mut lease, &origin, observer, |gate, lease, observer| {
-            real.write(gate, lease, &source, observer).map(|(_, change)| change)
+            conversion.write(gate, lease, &source, observer).map(|(_, change)| change)
         })?;
         changed.add_rehearsal(rehearsed);
         Ok(Converted { changed, outcome: Some(outcome) })
@@ -251,10 +267,32 @@ impl Conversion {
         observer: &mut dyn Observer,
     ) -> Result<(Outcome, Change), Error> {
         let planned = self.plan(gate, lease, source)?;
+        let target_at = |path: &Path| Target::check(Arc::clone(gate.fs), path, true);
+        let other_tables = match (&planned.other_tables, &self.other_tables_from) {
+            (Some(file), _) => Some(OtherTables::To(target_at(file)?)),
+            (None, Some(file)) => Some(OtherTables::From(file, Duration::ZERO)),
+            (None, None) => None,
+        };
+        let request = Request { destined: Some(planned.destined.clone()), ..self.request.clone() };
         let targets = RealTargets { fs: gate.fs, clock: gate.clock };
-        let outcome = self.copy(&targets, source, &planned, observer)?;
-        let change =
-            self.change(planned, lease.node(), &source.description, &outcome.migration.plan)?;
+        let mut outcome = request.run_on(
+            source.into(),
+            target_at(&planned.log)?,
+            other_tables,
+            &targets,
+            observer,
+        )?;
+
+        // The report names the final path of the log, not the path at which it was written.
+        let copied = &mut outcome.migration.plan;
+        copied.target = planned.destined.log.to_string_lossy().into_owned();
+        if let Some(file) = &planned.left_in_place {
+            copied.notes.push(format!(
+                "{} stays in place, because it may be another node's",
+                file.display()
+            ));
+        }
+        let change = self.change(planned, lease.node(), &source.description, copied)?;
         Ok((outcome, change))
     }
 
@@ -262,6 +300,7 @@ impl Conversion {
         OpenOptions { redb: self.request.redb.clone(), ..OpenOptions::default() }
     }
 
+    /// Identifies this conversion in the journal, so that a second run recognises its own change.
     fn origin(&self) -> Origin {
         let Request { to, durability, time_form, to_redb_schema, redb_format, .. } = &self.request;
         let settings = (durability, time_form, to_redb_schema, redb_format);
@@ -279,36 +318,21 @@ impl Conversion {
         let other_tables_from = self.other_tables_from.clone().or_else(recorded);
         Conversion { other_tables_from, ..self.clone() }
     }
+}
 
-    fn copy(
-        &self,
-        targets: &RealTargets<'_>,
-        source: &OpenStore,
-        planned: &Planned,
-        observer: &mut dyn Observer,
-    ) -> Result<Outcome, migrate::Error> {
-        let target_at = |path: &Path| Target::check(Arc::clone(targets.fs), path, true);
-        let other_tables = match (&planned.other_tables, &self.other_tables_from) {
-            (Some(file), _) => Some(OtherTables::To(target_at(file)?)),
-            (None, Some(file)) => Some(OtherTables::From(file, Duration::ZERO)),
-            (None, None) => None,
-        };
-        let request = Request { destined: Some(planned.destined.clone()), ..self.request.clone() };
-        let mut outcome = request.run_on(
-            source.into(),
-            target_at(&planned.log)?,
-            other_tables,
-            targets,
-            observer,
-        )?;
-        let plan = &mut outcome.migration.plan;
-        plan.target = planned.destined.log.to_string_lossy().into_owned();
-        if let Some(file) = &planned.left_in_place {
-            plan.notes.push(format!(
-                "{} stays in place, because it may be another node's",
-                file.display()
-            ));
-        }
-        Ok(outcome)
+/// A change whose `actions` install an edited copy of the log at `path`. It may keep the errors that the
+/// log has.
+fn edit_of(path: &Path, format: Format, actions: Vec<Action>) -> Change {
+    let mut change = Change::of(actions);
+    change.new_log = Some(Log::new(path, format));
+    change.goal = Goal::NoNewError;
+    change
+}
+
+fn refused(path: &Path, what: &str, next_step: &str) -> StoreError {
+    StoreError::Refused {
+        path: path.to_owned(),
+        what: what.to_owned(),
+        next_step: next_step.to_owned(),
     }
 }

@@ -4,9 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::{Conversion, TwoLogs, refused};
 use crate::change::{Change, Error, Goal, Installation, Lease, Log, Node};
 use crate::gate::{self, Gate};
-use crate::in_place::{Conversion, TwoLogs};
 use crate::migrate::layout_file::confirmed_in;
 use crate::migrate::{self, Destined};
 use crate::model::IoError;
@@ -57,6 +57,16 @@ pub struct Planned {
 }
 
 impl Planned {
+    /// Turns the path at which the log is written first into a directory, which gets both the log and
+    /// the `file` for the other tables.
+    fn share_scratch_with(&mut self, fs: &dyn Fs, file: &Path) -> Result<(), StoreError> {
+        fs.create_dir(&self.log).map_err(|error| IoError::new("create", &self.log, error))?;
+        let file = self.log.join(file.file_name().unwrap_or_default());
+        self.log = unused_name(fs, &file, ".fastlog");
+        self.other_tables = Some(file);
+        Ok(())
+    }
+
     /// What the operator must observe after the conversion of the log `own`.
     fn conditions(&self, own: &Recognised, to: Format) -> Vec<String> {
         if self.is_refused_by_adapter {
@@ -120,17 +130,14 @@ impl Conversion {
         if !has_run(&FastLogStore::open(gate.fs, &logs.fastlog)?) {
             return Ok(());
         }
-        Err(StoreError::Refused {
-            path: logs.old_log,
-            what: format!(
-                "the application has run on {}, which has later writes",
-                logs.fastlog.display()
-            ),
-            next_step: "omit the target, so that this FastLog is kept".to_owned(),
-        })
+        let what = format!(
+            "the application has run on {}, which has later writes",
+            logs.fastlog.display()
+        );
+        Err(refused(&logs.old_log, &what, "omit the target, so that this FastLog is kept"))
     }
 
-    /// Chooses the paths for the conversion of `source`, and refuses what needs no copy to be refused.
+    /// Chooses the paths for the conversion of `source`, and makes every check that needs no copy.
     ///
     /// # Errors
     /// If the server cannot read the format, or a path is unknown or taken.
@@ -146,9 +153,13 @@ impl Conversion {
         gate::refuse_format(own.server(), to)?;
         interrupted_import::refuse_change(fs, Input::from(source))?;
         self.refuse_second_conversion(gate, own)?;
+
+        // Choose the place of the new log. It must be free, unless it is the path of the source, or has
+        // a redb file that a rollback can replace without a loss.
         let installation = Installation { at: self.target.clone(), ..Installation::default() };
         let place = installation.place(lease.node(), own, to)?;
-        let rolled_back = Input::from(source).app_files(fs).filter(|_| to == Format::Redb);
+        let app_files = Input::from(source).app_files(fs);
+        let rolled_back = if to == Format::Redb { app_files } else { None };
         // The application may have gone on using the old redb file for its state machine.
         let merges_place =
             self.other_tables_from.as_ref().is_some_and(|file| is_same_place(fs, file, &place));
@@ -167,6 +178,7 @@ impl Conversion {
         if !takes_old_path && !replaces_file {
             require_free(gate.fs, own, to, &place)?;
         }
+
         let leaves_redb = own.format == Format::Redb && to == Format::FastLog;
         let mut planned = Planned {
             destined: Destined { log: place, state: self.other_tables_to.clone() },
@@ -185,15 +197,11 @@ impl Conversion {
             migrate::refuse_leftover_state(fs, file)?;
             Target::check(Arc::clone(gate.fs), file, true)?;
             if !gate.dry_run {
-                let scratch = planned.log;
-                fs.create_dir(&scratch)
-                    .map_err(|error| StoreError::from(IoError::new("create", &scratch, error)))?;
-                let file = scratch.join(file.file_name().unwrap_or_default());
-                planned.log = unused_name(fs, &file, ".fastlog");
-                planned.other_tables = Some(file);
+                planned.share_scratch_with(fs, file)?;
             }
         }
-        if let Some(file) = self.other_tables_from.clone().filter(|_| !merges_place) {
+        // A rollback has merged these files into the new log, so they leave the node.
+        if !merges_place && let Some(file) = self.other_tables_from.clone() {
             if is_own_state(fs, lease.node(), rolled_back.as_ref(), &file) {
                 planned.retired.push(file);
             } else {
@@ -305,40 +313,32 @@ fn refuse_loss_of_old_log(
         }
         Ok(_) => return Ok(()),
     };
-    Err(StoreError::Refused {
-        path: path.to_owned(),
-        what: format!("the rollback would replace this file, but it {obstacle}"),
-        next_step:
-            "if nothing in the file is needed, move it out of the directory, and specify its \
-            old path as the target"
-                .to_owned(),
-    })
+    let what = format!("the rollback would replace this file, but it {obstacle}");
+    let next_step = "if nothing in the file is needed, move it out of the directory, and specify its \
+        old path as the target";
+    Err(refused(path, &what, next_step))
 }
 
-/// Whether the merged `file` belongs to this node. In a trial on a copy, it may be that of the original.
+/// Whether the merged `file` belongs to this node. In a trial on a copy, it may belong to the original.
 fn is_own_state(fs: &dyn Fs, node: &Node, files: Option<&AppFiles>, file: &Path) -> bool {
     let Some(files) = files else { return node.has_file(file) };
-    let recorded = files.state.as_ref().filter(|_| files.record.is_some());
-    match recorded.and_then(|state| Some((state, state.existing(fs)?))) {
-        Some((state, path)) => {
-            // Nothing in a file on another disk shows that no other copy of the node uses it.
-            let is_with_placeholder = files
-                .placeholder
-                .iter()
-                .any(|found| resolved(fs, file).starts_with(resolved(fs, parent_of(&found.path))));
-            !state.is_of_original
-                && is_same_place(fs, path, file)
-                && (is_with_placeholder || node.has_file(file))
-        }
-        None => {
-            let has_other_owner =
-                files.placeholder.is_none() && !Placeholder::all_in(fs, parent_of(file)).is_empty();
-            files.original.is_none()
-                && !files.is_beside_original
-                && !has_other_owner
-                && node.has_file(file)
-        }
+    if files.record.is_some()
+        && let Some(state) = &files.state
+        && let Some(path) = state.existing(fs)
+    {
+        // Nothing in a file on another disk shows that no other copy of the node uses it.
+        let is_with_placeholder = files
+            .placeholder
+            .iter()
+            .any(|found| resolved(fs, file).starts_with(resolved(fs, parent_of(&found.path))));
+        return !state.is_of_original
+            && is_same_place(fs, path, file)
+            && (is_with_placeholder || node.has_file(file));
     }
+    // Without a recorded state machine, the file must be in the node, with no sign of another owner.
+    let has_other_owner =
+        files.placeholder.is_none() && !Placeholder::all_in(fs, parent_of(file)).is_empty();
+    files.original.is_none() && !files.is_beside_original && !has_other_owner && node.has_file(file)
 }
 
 /// Refuses a `place` for the new log that holds anything but the placeholder of the old log.

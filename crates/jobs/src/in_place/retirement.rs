@@ -2,16 +2,24 @@
 //!
 //! One change gives the FastLog the record of its node and the newer vote, moves the state machine to a
 //! file of its own, and replaces the redb file with the placeholder.
+//!
+//! `Retirement::plan` refuses, in this order:
+//!
+//! 1. a damaged FastLog, a request for another durability, and a copy of a node that still links to
+//!    the FastLog of the original;
+//! 2. a redb file that is damaged, or has entries that the FastLog lacks;
+//! 3. a retirement that could lose the state machine or the newer vote (`new_file`);
+//! 4. a disk without room for the new files.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::change::{Change, Changed, Goal, Lease, Log, Origin, replace_with_placeholder};
+use super::plan::start_on_fastlog;
+use super::{Conversion, TwoLogs, amended_copy, edit_of, refused};
+use crate::change::{Change, Changed, Lease, Origin, replace_with_placeholder};
 use crate::event::{Observer, Phase};
 use crate::gate::{self, Gate};
-use crate::in_place::plan::start_on_fastlog;
-use crate::in_place::{Conversion, TwoLogs, amended_copy};
 use crate::layout_file;
 use crate::migrate::{self, LossName, watched};
 use crate::model::change::Action;
@@ -60,7 +68,7 @@ impl From<Refusal> for StoreError {
     }
 }
 
-/// A retirement that nothing speaks against.
+/// A retirement that has passed the checks of [`Retirement::plan`].
 pub struct Retirement<'r> {
     logs: &'r TwoLogs,
     fastlog: FastLogStore,
@@ -120,7 +128,8 @@ impl<'r> Retirement<'r> {
             (_, Some(_)) => Some(Whereabouts::SplitOff),
             (_, None) => Some(Whereabouts::LeftBehind),
         };
-        let state = moved_to.filter(|_| other_tables.is_some());
+        // The new file counts as the state machine only if that moves into it.
+        let state = if other_tables.is_some() { moved_to } else { None };
         let mut conditions = vec![start_on_fastlog(old_log, state, gate.dry_run)];
         conditions.extend(moved_to.and_then(|file| about_votes(&old, file)));
         drop(old);
@@ -142,6 +151,7 @@ impl<'r> Retirement<'r> {
             let change = self.write(gate, lease, observer)?;
             return Ok(gate.execute(lease, origin, &change, observer)?.0);
         }
+        // A dry run passes the gate with its plan, and then with real files in memory, if they fit.
         let unwritten = lease.scratch(gate.dry_run)?;
         let places = [self.logs.fastlog.as_path()].into_iter().chain(self.moved_to);
         let install = |at: &Path| Action::Install { new: unwritten.clone(), at: at.to_owned() };
@@ -166,7 +176,7 @@ impl<'r> Retirement<'r> {
     ) -> Result<Change, gate::Error> {
         let TwoLogs { old_log, fastlog } = self.logs;
         let old = OldFile::open(gate.fs, old_log, &self.fastlog, self.layout.as_ref())?;
-        let state = self.moved_to.filter(|_| self.other_tables.is_some());
+        let state = if self.other_tables.is_some() { self.moved_to } else { None };
         let record = old.record(&self.files, state);
         let amend = |group: &_, state: &mut _| old.amend(group, state, &record, self.other_tables);
         let copy = lease.scratch(gate.dry_run)?;
@@ -187,11 +197,9 @@ impl<'r> Retirement<'r> {
     fn change(&self, gate: &Gate<'_>, mut actions: Vec<Action>) -> Change {
         let TwoLogs { old_log, fastlog } = self.logs;
         actions.push(replace_with_placeholder(gate.fs.as_ref(), old_log, fastlog));
-        let mut change = Change::conversion(Change::of(actions));
-        change.new_log = Some(Log::new(fastlog, Format::FastLog));
+        // The application has run on these entries, however raftlog reads them, so their errors may stay.
+        let mut change = Change::conversion(edit_of(fastlog, Format::FastLog, actions));
         change.current_log = Some(fastlog.clone());
-        // The application has run on these entries, however raftlog reads them.
-        change.goal = Goal::NoNewError;
         change.conditions.clone_from(&self.conditions);
         change
     }
@@ -347,12 +355,4 @@ fn two_histories(logs: &TwoLogs, fastlog: &dyn Store) -> StoreError {
         format!("move the unused {path} out of the directory, and run this command again")
     };
     refused(&logs.old_log, &what, &next_step)
-}
-
-fn refused(path: &Path, what: &str, next_step: &str) -> StoreError {
-    StoreError::Refused {
-        path: path.to_owned(),
-        what: what.to_owned(),
-        next_step: next_step.to_owned(),
-    }
 }

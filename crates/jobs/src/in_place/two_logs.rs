@@ -1,9 +1,9 @@
-//! Finds a FastLog whose redb file no placeholder has replaced yet.
+//! Finds a FastLog whose redb file has not yet been replaced with a placeholder.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::in_place::Conversion;
+use super::Conversion;
 use crate::store::embedded::StoreKind;
 use crate::store::fastlog::{ANCHOR_FILE, FastLogStore};
 use crate::store::open::app_files::{
@@ -47,6 +47,7 @@ impl TwoLogs {
             None => named.iter().flat_map(|log| neighbours(fs.as_ref(), log)).collect(),
         };
         fastlogs.retain(|path| is_fastlog_in_use(fs.as_ref(), path));
+        // If there are several pairs, none is chosen.
         let mut found = fastlogs.iter().filter_map(|fastlog| search.pair_of(fastlog));
         let first = found.next()?;
         found.all(|other| other == first).then_some(first)
@@ -61,10 +62,13 @@ struct Search<'s> {
 }
 
 impl Search<'_> {
+    /// Finds the redb file that belongs to `fastlog`. The candidates are the redb file that the operator
+    /// has chosen by naming both it and the target, or else the redb files beside the FastLog. Exactly one
+    /// candidate must remain, and the operator's path must stand for it or for the FastLog.
     fn pair_of(&self, fastlog: &Path) -> Option<TwoLogs> {
         let fs = self.fs.as_ref();
-        let is_target = self.conversion.target.is_some();
-        let mut files = if is_target { self.named.to_vec() } else { Vec::new() };
+        let mut files =
+            if self.conversion.target.is_some() { self.named.to_vec() } else { Vec::new() };
         files.retain(|path| is_redb_file(fs, path));
         let is_chosen = files.len() == 1;
         if !is_chosen {
@@ -85,15 +89,19 @@ impl Search<'_> {
         if !is_chosen {
             recorded = recorded.or_else(|| namesake(fastlog));
         }
-        if let Some(recorded) = recorded.filter(|path| fs.metadata(path).is_ok()) {
+        if let Some(recorded) = recorded
+            && fs.metadata(&recorded).is_ok()
+        {
             files.retain(|path| is_same_place(fs, path, &recorded));
-        } else if has_record && !is_chosen {
+        } else if is_chosen {
+            // Nothing contradicts the operator's choice.
+        } else if has_record {
             return None;
-        } else if !is_chosen && self.conversion.other_tables_to.is_none() {
+        } else if self.conversion.other_tables_to.is_none() {
             // An earlier release has recorded only where the old log ended.
             let log = FastLogStore::open_watched(self.fs, fastlog, true, &mut unwatched).ok()?;
             files.retain(|path| matches!(OldState::open(self.fs, path, &log), Ok(Some(_))));
-        } else if !is_chosen {
+        } else {
             // The operator says that a file has the state machine. A second log may be another shard's.
             files.retain(|path| !self.is_named(path));
         }
