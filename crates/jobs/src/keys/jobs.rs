@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 
 use serde_json::Value;
 
+use super::{Doubt, Error, KeySources, Record, State};
 use crate::event::Observer;
-use crate::keys::{Doubt, Error, KeySources, Record, State};
 use crate::model::GroupId;
 use crate::store::StoreError;
 use crate::store::servers::state_machine::StateMachine;
@@ -20,18 +20,22 @@ pub struct JobList {
 }
 
 impl KeySources {
-    /// Applies the rules of a [`JobList`]. It cannot mark a job that may have been deleted. Scripts also rely on
-    /// its being partial if the log has lost entries, even if a snapshot covers them.
+    /// Prepares these sources for a [`JobList`]. The list cannot mark a job that may have been deleted, so
+    /// all entries count as committed. Scripts also rely on the list being reported as partial if the log
+    /// has lost entries, even if a snapshot covers them.
     ///
     /// # Errors
     /// If the log is named like a copy.
     pub fn for_job_list(mut self) -> Result<KeySources, Error> {
-        self.own.opened().map(|it| it.description.refuse_set_aside()).transpose()?;
+        if let Some(opened) = self.own.opened() {
+            opened.description.refuse_set_aside()?;
+        }
         self.assumes_commits = true;
         if let Some((salvage, _)) = &self.own.salvaged
             && self.doubts.is_empty()
             && let Some(lost) = salvage.salvaged(&GroupId::Unnamed).missing.last()
-            && Some(lost.last()) > salvage.state(&GroupId::Unnamed).bounds.map(|it| it.last())
+            && Some(lost.last())
+                > salvage.state(&GroupId::Unnamed).bounds.map(|bounds| bounds.last())
         {
             self.doubts.push(format!("{} cannot be read", lost.words()));
         }
@@ -40,6 +44,8 @@ impl KeySources {
 }
 
 impl JobList {
+    /// The selected jobs of `state`, and all their ancestors.
+    ///
     /// # Errors
     /// As [`State::each`].
     pub fn of(

@@ -2,16 +2,17 @@
 //!
 //! The intact entries are replayed twice. The first replay assumes nothing about the lost entries, and yields
 //! the certain changes and the keys whose last request is undecided. The second assumes that the lost entries
-//! changed no key. The script carries out on request what that decides, and lists the remaining keys.
+//! changed no key. If the operator asks for it, the script applies the outcomes of that second replay. It
+//! lists the remaining keys.
 //! The log also has the writes that the server has refused, so the permissions from before the hole still apply.
 
 use std::mem;
 use std::ops::ControlFlow;
 
+use super::restore::{listing, word};
+use super::shell::LATER_WRITES;
+use super::{Doubt, Error, Form, KeySources, LeftOut, Restoration, Restored, State, start};
 use crate::event::Observer;
-use crate::keys::restore::word;
-use crate::keys::shell::LATER_WRITES;
-use crate::keys::{Doubt, Error, Form, KeySources, LeftOut, Restoration, Restored, State, start};
 use crate::model::{IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
@@ -32,10 +33,11 @@ impl KeySources {
         let restore = self.reader.restore.ok_or(Error::OtherServer)?;
         let restoration = Restoration { restore, form: Form::OverwritingScript, namespaces: &[] };
         let purpose = format!("Repeats the writes to {} after entry {kept}", self.server.name);
-        let beginning = restoration.beginning_with(&purpose);
+        let beginning = restoration.beginning(&purpose);
         let _seen_by_caller =
             write(&format!("{beginning}{}\n{LATER_WRITES}\n", restore.erase_function));
 
+        // The first replay: what is certain, whatever the lost entries were.
         let chain = self.chain(observer)?;
         let mut replayed = self.replay_after(&chain, kept, LostEntries::Unknown, observer)?;
         let mut changes = replayed.keys.take_changes();
@@ -54,7 +56,7 @@ impl KeySources {
         };
 
         let mut restored = Restored::default();
-        // A key may have been written again after its deletion.
+        // The deletions come first, because a key may have been written again after its deletion.
         for span in state.replayed.keys.deleted_since_gap() {
             let _seen_by_caller = write(&deletion(restore, span, &mut restored));
         }
@@ -75,6 +77,7 @@ impl KeySources {
         })?;
         drop(at_end);
 
+        // The second replay: the probable outcomes of the undecided requests.
         let assumed = self.replay_after(&state.chain, kept, LostEntries::ChangeNoKey, observer)?;
         state.replayed.keys = undecided;
         let outcomes = Outcomes { restore, state: &state, assumed, kept };
@@ -145,7 +148,7 @@ impl Outcomes<'_> {
         if assumed.is_none() && ends_with_delete {
             return Ok(format!("{{ probable {argument}; remove {} {argument}; }}\n", word(key)));
         }
-        // An unchanged key supports nothing: a condition that fails here may name a write in the hole.
+        // An unchanged key proves nothing: a condition that fails here may refer to a write in the hole.
         let written =
             assumed.filter(|record| record.doubt.is_none() && record.entry > Some(self.kept));
         if self.state.ends_with_holder(written.as_ref().unwrap_or(undecided)) {
@@ -175,11 +178,6 @@ fn intact_runs(chain: &Chain<'_>, kept: LogIndex) -> Vec<IndexRange> {
         runs.extend(IndexRange::new(earlier.unwrap_or(part).first(), part.last()));
     }
     runs
-}
-
-/// A line of the script that only prints a key.
-fn listing(command: &str, key: &[u8], why: &str) -> String {
-    format!("{command} {} {}\n", word(key), word(why.as_bytes()))
 }
 
 /// The line of the script that deletes `span`.

@@ -1,5 +1,14 @@
-//! Reads the keys of a server as of an entry, from its files alone. `rewind` joins the states and the logs of the
-//! sources. This job chooses where to start, and lets the server's [`KeyReader`] apply the entries.
+//! Reads the keys of a server as of an entry, from its files alone.
+//!
+//! 1. `source` opens the source and its *bases*, which are backups with earlier states and entries. A
+//!    *state* is a snapshot or a database. `salvage` reads a damaged log of jobs.
+//! 2. `rewind` joins their states and logs into one chain.
+//! 3. `start` chooses a state, and lets the server's [`KeyReader`] apply the entries after it.
+//! 4. A key is *uncertain* if entries are missing, a state is damaged, or an entry may not be committed
+//!    (`commits`). Such a key is still returned, with a [`Doubt`].
+//!
+//! The other modules present the result. `contents` describes and searches a state without a log, and
+//! `jobs` lists jobs. `restore` and `later_writes` write scripts, whose functions are in `shell`.
 
 mod commits;
 mod contents;
@@ -12,8 +21,7 @@ mod source;
 mod start;
 
 use std::ops::{ControlFlow, RangeInclusive};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::UtcTime;
@@ -27,7 +35,6 @@ use crate::store::servers::keys::{KeyReader, Scratch, StateFile};
 use crate::store::servers::undo::Deletion;
 use crate::store::servers::{listed, names};
 use crate::store::{Level, OpenOptions, Owner, StoreError};
-use crate::vfs::{Clock, Fs};
 
 pub use crate::store::servers::keys::{Cause, Content, Doubt, Record, Revisions, Selection};
 pub use contents::{LoneState, Share};
@@ -57,7 +64,7 @@ pub struct Request {
     /// How thoroughly a database is checked before it is read. Snapshots and logs are always checked in full.
     pub level: Level,
     pub open: OpenOptions,
-    /// How the files are caught, if their server may be running.
+    /// How a live copy of the files is made, if their server may be running.
     pub live: Option<live::Options>,
     /// Where archives are unpacked, and keys are sorted.
     pub scratch: PathBuf,
@@ -68,7 +75,7 @@ pub enum Error {
     /// A source cannot be read, or the sources do not fit together.
     #[error(transparent)]
     Sources(#[from] rewind::Error),
-    #[error("raftlog can read the state of {} only", names(&listed(|it| it.operation.keys.is_some()), "and"))]
+    #[error("raftlog can read the state of {} only", names(&listed(|server| server.operation.keys.is_some()), "and"))]
     OtherServer,
     /// The server's entries cannot be applied, and no state ends just before the wanted entry.
     #[error("raftlog reads only the snapshots of {}, and does not apply its entries", .0.name)]
@@ -107,23 +114,15 @@ impl From<Stopped> for Error {
 impl Request {
     /// For the keys at the end of one source.
     pub fn new(selection: Selection) -> Request {
-        let (bases, open, live) = Default::default();
-        let (moment, level, scratch) = (Moment::End, Level::Full, std::env::temp_dir());
-        Request { selection, moment, bases, level, open, live, scratch }
-    }
-
-    /// Opens a data directory, a backup, a saved snapshot, a store file or a snapshot folder, and the bases.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub fn open(
-        &self,
-        fs: &Arc<dyn Fs>,
-        clock: &dyn Clock,
-        path: &Path,
-        observer: &mut dyn Observer,
-    ) -> Result<KeySources, Error> {
-        source::open(self, fs, clock, path, observer)
+        Request {
+            selection,
+            moment: Moment::End,
+            bases: Vec::new(),
+            level: Level::Full,
+            open: OpenOptions::default(),
+            live: None,
+            scratch: std::env::temp_dir(),
+        }
     }
 }
 
@@ -150,6 +149,7 @@ impl KeySources {
         self.lone_state.as_ref()
     }
 
+    /// Joins the source and its bases, and checks that the bases belong to it.
     fn chain(&self, observer: &mut dyn Observer) -> Result<Chain<'_>, Error> {
         let mut chain = Chain::of(&self.own, &self.bases, None, observer)
             .map_err(|error| rewind::history::explain_restore(error, &self.own, &self.bases))?;
@@ -166,7 +166,7 @@ impl KeySources {
         chain.add_apart()?;
         let replayed = start::replay_best(self, &chain, observer)?;
         let term = chain.entry(replayed.index)?.map(|entry| entry.term);
-        let of_state = || chain.states.iter().find(|it| it.index == replayed.index)?.term;
+        let of_state = || chain.states.iter().find(|state| state.index == replayed.index)?.term;
         Ok(State {
             index: replayed.index,
             term: term.or_else(of_state),
@@ -229,15 +229,15 @@ impl State<'_> {
 
     /// The revision before the deletion of the selected keys, if the log cannot lead there.
     pub fn revision_before_deletion(&self) -> Option<u64> {
-        let needs_history =
-            self.opened.bases.is_empty() && !(self.has_log() && self.doubts.is_empty());
+        let has_sound_log = self.has_log() && self.doubts.is_empty();
+        let needs_history = self.opened.bases.is_empty() && !has_sound_log;
         if needs_history { self.revisions()?.before_deletion } else { None }
     }
 
     /// Whether the server would delete the key when its lease or session ends.
     fn ends_with_holder(&self, record: &Record) -> bool {
         let mut machines = self.replayed.later.iter().chain([&self.replayed.machine]);
-        !record.holder.is_empty() && machines.any(|it| it.deletes_keys_of(&record.holder))
+        !record.holder.is_empty() && machines.any(|machine| machine.deletes_keys_of(&record.holder))
     }
 
     /// Such as "after entry 17".
@@ -265,12 +265,14 @@ impl State<'_> {
     /// # Errors
     /// When the log cannot be read.
     pub fn half_done(&self, observer: &mut dyn Observer) -> Result<Vec<Deletion>, Error> {
-        let cut = self.index.next().filter(|cut| self.chain.has(*cut));
-        let Some((undo, cut)) = self.opened.server.operation.undo.zip(cut) else {
-            return Ok(Vec::new());
-        };
-        let mut found = rewind::plan::deletions(&self.chain, undo, cut, observer)?;
-        found.retain(|it| it.begins < cut);
+        let mut found = Vec::new();
+        if let Some(undo) = self.opened.server.operation.undo
+            && let Some(next) = self.index.next()
+            && self.chain.has(next)
+        {
+            found = rewind::plan::deletions(&self.chain, undo, next, observer)?;
+            found.retain(|deletion| deletion.begins < next);
+        }
         Ok(found)
     }
 

@@ -1,17 +1,28 @@
 //! Writes keys in a form that brings them back into a running server: a POSIX script, or JSON.
+//!
+//! A script treats each key by the first of these rules that applies:
+//!
+//! 1. A key that certainly belongs to a lease or a session, its *holder*, is skipped.
+//! 2. A key that the server's client cannot write is reported as missing.
+//! 3. An uncertain key is written only if the operator sets a variable. The kind of doubt decides which
+//!    variable that is, and what it does (`shell`).
+//! 4. Any other key is written.
+//!
+//! JSON leaves out the keys that it cannot represent, and the uncertain keys, unless a gap in the log is
+//! their only doubt.
 
 use std::ops::ControlFlow;
 
+use super::shell::{FUNCTIONS, GUARD, PROGRESS};
+use super::{Doubt, Error, Selection, State};
 use crate::event::Observer;
-use crate::keys::shell::{FUNCTIONS, GUARD, PROGRESS};
-use crate::keys::{Doubt, Error, Selection, State};
 use crate::store::quoted;
 use crate::store::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX, Undecided};
 
-/// So many of the keys that are left out are named in the result. A script names all.
+/// The result names at most this many of the keys that are left out. A script names them all.
 const NAMED_MAX: usize = 1_000;
 
-/// Consul 1.7 accepts so many operations in a transaction, and etcd twice as many.
+/// Consul 1.7 accepts this many operations in a transaction, and etcd twice as many.
 const TRANSACTION_KEYS_MAX: usize = 64;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -38,7 +49,7 @@ pub enum LeftOut {
     /// It ends with its lease or session, and would come back without one. The text says which of them.
     Held(&'static str),
     Uncertain(Doubt),
-    /// The form cannot hold it, for this reason.
+    /// The form cannot represent it, for this reason.
     Unfit(&'static str),
 }
 
@@ -52,6 +63,7 @@ impl std::fmt::Display for LeftOut {
     }
 }
 
+/// How many keys were written, and how many were left out for each reason.
 #[derive(Default)]
 pub struct Restored {
     pub written: u64,
@@ -68,13 +80,16 @@ pub struct Restored {
 
 impl Restored {
     pub(super) fn add(&mut self, key: &[u8], left_out: Option<LeftOut>) {
-        *match &left_out {
+        let count = match &left_out {
             None => &mut self.written,
             Some(LeftOut::Held(_)) => &mut self.held,
             Some(LeftOut::Uncertain(_)) => &mut self.uncertain,
             Some(LeftOut::Unfit(_)) => &mut self.unfit,
-        } += 1;
-        if let Some(why) = left_out.filter(|_| self.left_out.len() < NAMED_MAX) {
+        };
+        *count += 1;
+        if let Some(why) = left_out
+            && self.left_out.len() < NAMED_MAX
+        {
             self.left_out.push((key.to_vec(), why));
         }
     }
@@ -89,6 +104,11 @@ pub(super) fn word(text: &[u8]) -> String {
     quoted(shown.collect::<String>().as_ref())
 }
 
+/// A line of a script that only prints a key.
+pub(super) fn listing(command: &str, key: &[u8], why: &str) -> String {
+    format!("{command} {} {}\n", word(key), word(why.as_bytes()))
+}
+
 /// The keys of the next transaction.
 #[derive(Default)]
 struct Batch {
@@ -99,7 +119,7 @@ struct Batch {
 }
 
 impl Batch {
-    /// Returns the command for the earlier keys, if this one does not fit.
+    /// Adds a key. If the batch is full, returns the command for its earlier keys; otherwise nothing.
     fn add(&mut self, words: &str, size_bytes: usize) -> String {
         let fits = self.lines.len() < TRANSACTION_KEYS_MAX
             && self.size_bytes + size_bytes < TRANSACTION_BYTES_MAX;
@@ -109,11 +129,11 @@ impl Batch {
         command
     }
 
-    /// The braces make a command that was cut short a syntax error.
+    /// Empties the batch, and returns its command. The braces make a truncated command a syntax error.
     fn take(&mut self) -> String {
-        let (kind, lines) = (self.kind, std::mem::take(&mut self.lines).concat());
+        let lines = std::mem::take(&mut self.lines).concat();
         self.size_bytes = 0;
-        if lines.is_empty() { lines } else { format!("{{ {kind}; write{lines}\n}}\n") }
+        if lines.is_empty() { lines } else { format!("{{ {}; write{lines}\n}}\n", self.kind) }
     }
 }
 
@@ -122,7 +142,7 @@ impl Restoration<'_> {
     pub fn includes(&self, key: &[u8]) -> bool {
         let namespace = self.restore.namespace_of.and_then(|of| of(key));
         self.namespaces.is_empty()
-            || self.namespaces.iter().any(|it| namespace == Some(it.as_bytes()))
+            || self.namespaces.iter().any(|wanted| namespace == Some(wanted.as_bytes()))
     }
 
     /// Passes the text to `write`, which may end the work.
@@ -136,7 +156,9 @@ impl Restoration<'_> {
         write: &mut dyn FnMut(&str) -> ControlFlow<()>,
     ) -> Result<Restored, Error> {
         let mut restored = Restored::default();
-        let _seen_at_next_write = write(&self.beginning(state));
+        let server = state.opened.server.name;
+        let purpose = format!("Restores keys of {server} as they were {}", state.moment());
+        let _seen_at_next_write = write(&self.beginning(&purpose));
         self.write_keys(state, &mut restored, observer, write)?;
         let selection = &state.opened.request.selection;
         let wants_all = self.namespaces.is_empty() && *selection == Selection::Prefix(Vec::new());
@@ -161,6 +183,7 @@ impl Restoration<'_> {
         observer: &mut dyn Observer,
         write: &mut dyn FnMut(&str) -> ControlFlow<()>,
     ) -> Result<(), Error> {
+        // Each kind of doubt has its own transactions. `line` relies on this order.
         let mut batches =
             ["certain", "uncertain", "perhaps_held", "perhaps_rejected", "perhaps_deleted"]
                 .map(|kind| Batch { kind, ..Batch::default() });
@@ -173,11 +196,13 @@ impl Restoration<'_> {
                 Form::Json => self.element(&item, restored.written == 0),
                 Form::Script | Form::OverwritingScript => self.line(&item, state, &mut batches),
             };
-            if self.form == Form::Json && left_out.is_none() && !(self.restore.is_importable)(key) {
-                restored.unimportable.get_or_insert_with(|| key.to_vec());
+            if left_out.is_none() {
+                if self.form == Form::Json && !(self.restore.is_importable)(key) {
+                    restored.unimportable.get_or_insert_with(|| key.to_vec());
+                }
+                restored.unknown_holders +=
+                    u64::from((self.restore.holder_doubt)(record).is_some());
             }
-            restored.unknown_holders +=
-                u64::from(left_out.is_none() && (self.restore.holder_doubt)(record).is_some());
             restored.add(key, left_out);
             Ok(write(&text))
         })?;
@@ -185,13 +210,8 @@ impl Restoration<'_> {
         Ok(())
     }
 
-    fn beginning(&self, state: &State<'_>) -> String {
-        let server = state.opened.server.name;
-        self.beginning_with(&format!("Restores keys of {server} as they were {}", state.moment()))
-    }
-
-    /// `purpose` is the first sentence of a script.
-    pub(super) fn beginning_with(&self, purpose: &str) -> String {
+    /// The text before the first key. `purpose` is the first sentence of a script.
+    pub(super) fn beginning(&self, purpose: &str) -> String {
         let (modes, effect) = match self.form {
             Form::Json => return "[".to_owned(),
             Form::Script => (
@@ -216,15 +236,22 @@ impl Restoration<'_> {
         )
     }
 
-    /// JSON cannot mark a key, so it lacks those that are uncertain by themselves. It has those that a gap affects.
+    /// The element of the JSON array for `item`. JSON cannot mark a key as uncertain, so it leaves such a
+    /// key out, unless only a gap makes the key uncertain.
     fn element(&self, item: &Item<'_>, is_first: bool) -> (String, Option<LeftOut>) {
-        match ((self.restore.json)(item), item.record.doubt.filter(|it| *it != Doubt::GAP)) {
-            (_, Some(doubt)) => (String::new(), Some(LeftOut::Uncertain(doubt))),
-            (Err(why), None) => (String::new(), Some(LeftOut::Unfit(why))),
-            (Ok(json), None) => (format!("{}\n  {json}", if is_first { "" } else { "," }), None),
+        if let Some(doubt) = item.record.doubt
+            && doubt != Doubt::GAP
+        {
+            return (String::new(), Some(LeftOut::Uncertain(doubt)));
+        }
+        match (self.restore.json)(item) {
+            Ok(json) => (format!("{}\n  {json}", if is_first { "" } else { "," }), None),
+            Err(why) => (String::new(), Some(LeftOut::Unfit(why))),
         }
     }
 
+    /// Adds `item` to the batch for its kind of doubt, or reports why it is left out. Returns the text
+    /// that the script gets now.
     fn line(
         &self,
         item: &Item<'_>,
@@ -232,12 +259,7 @@ impl Restoration<'_> {
         [certain, uncertain, perhaps_held, perhaps_rejected, perhaps_deleted]: &mut [Batch; 5],
     ) -> (String, Option<LeftOut>) {
         let Item { key, record, value } = *item;
-        let report = |outcome, why: LeftOut| {
-            (
-                format!("report {outcome} {} {}\n", word(key), word(why.to_string().as_bytes())),
-                Some(why),
-            )
-        };
+        let report = |command, why: LeftOut| (listing(command, key, &why.to_string()), Some(why));
         let is_held = state.ends_with_holder(record);
         let (doubt, doubtful) = match record.undecided {
             Some(Undecided::Delete) => (record.doubt, perhaps_deleted),
@@ -247,12 +269,13 @@ impl Restoration<'_> {
         };
         if is_held && doubt.is_none() {
             // Whoever knows the id of a session can use it, so it is not printed.
-            return report("skipped", LeftOut::Held(self.restore.holder));
+            return report("report skipped", LeftOut::Held(self.restore.holder));
         }
         let Arguments { words, is_alone } = match (self.restore.arguments)(item) {
             Ok(arguments) => arguments,
-            Err(why) => return report("missing", LeftOut::Unfit(why)),
+            Err(why) => return report("report missing", LeftOut::Unfit(why)),
         };
+        // A key that needs a transaction of its own counts as filling one.
         let size_bytes = if is_alone { TRANSACTION_BYTES_MAX } else { key.len() + value.len() };
         let Some(doubt) = doubt else {
             return (certain.add(&words, size_bytes), None);

@@ -1,8 +1,8 @@
 //! Reads the jobs in a damaged log. A salvaged log can be read only from its beginning, which is too slow for
 //! the servers whose values stay in the log.
 
+use super::Error;
 use crate::event::{Meter, Observer, Phase};
-use crate::keys::Error;
 use crate::model::{Code, GroupId, HeadRun, IndexRange};
 use crate::node::{check_snapshots, watching};
 use crate::rewind::input::Input;
@@ -18,8 +18,8 @@ pub(super) fn read(
     options: &OpenOptions,
     observer: &mut dyn Observer,
 ) -> Result<bool, Error> {
-    let named = input.server().filter(|it| *it != UNKNOWN_PROGRAM);
-    let is_sound = input.damage.is_empty() && input.summary().is_some_and(|it| !it.is_damaged);
+    let named = input.server().filter(|server| *server != UNKNOWN_PROGRAM);
+    let is_sound = input.damage.is_empty() && input.summary().is_some_and(|log| !log.is_damaged);
     let is_needed = match named {
         Some(server) => !is_sound && server.operation.state_machine.is_some(),
         // A log that was converted to redb or FastLog names no server, so its entries decide.
@@ -28,17 +28,20 @@ pub(super) fn read(
     if !is_needed {
         return Ok(false);
     }
-    let opened =
-        watching(observer, |it| DamagedStore::open(&input.fs, clock, &input.path, options, it));
+
+    let opened = watching(observer, |watch| {
+        DamagedStore::open(&input.fs, clock, &input.path, options, watch)
+    });
     let Ok(DamagedStore { salvage, description, .. }) = opened else { return Ok(false) };
     // Damage may have hidden whose log it is.
     let is_writer = |server: &Owner| {
         let machine = server.operation.state_machine;
-        machine.is_some_and(|it| salvage.entries(&GroupId::Unnamed).is_ok_and(it.is_own_log))
+        machine
+            .is_some_and(|machine| salvage.entries(&GroupId::Unnamed).is_ok_and(machine.is_own_log))
     };
-    let found = description.server().filter(|it| *it != UNKNOWN_PROGRAM);
+    let found = description.server().filter(|server| *server != UNKNOWN_PROGRAM);
     let server = named.or(found).or_else(|| all().find(is_writer));
-    let Some(server) = server.filter(|it| it.operation.state_machine.is_some()) else {
+    let Some(server) = server.filter(|server| server.operation.state_machine.is_some()) else {
         return Ok(false);
     };
     if named.is_none() {
@@ -52,20 +55,26 @@ pub(super) fn read(
             &check_snapshots(Some(&snapshots), Level::Full, observer)?.findings,
         );
     }
+
+    // The salvaged entries replace those that the usual reader has found.
     input.parts.clear();
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
     let entries = salvage.entries(&GroupId::Unnamed)?;
-    for located in entries.filter(|it| !matches!(it, Err(StoreError::Fault(_)))) {
+    for located in entries.filter(|read| !matches!(read, Err(StoreError::Fault(_)))) {
         let entry = located?.entry;
         meter.entry(entry.payload_bytes().len() as u64, observer)?;
         input.add_run(&HeadRun::single(&entry.head(None)));
     }
     meter.finish(observer)?;
+
     let salvaged = salvage.salvaged(&GroupId::Unnamed);
-    let end_of = |ranges: &[IndexRange]| ranges.last().map(|it| it.last());
+    let end_of = |ranges: &[IndexRange]| ranges.last().map(|range| range.last());
     let may_lack_end = salvaged.open_end.is_some()
         || end_of(&salvaged.missing) > end_of(&input.parts)
-        || input.damage.iter().any(|it| [Code::TORN_WRITE, Code::OLDER_COMMIT].contains(&it.code));
+        || input
+            .damage
+            .iter()
+            .any(|finding| matches!(finding.code, Code::TORN_WRITE | Code::OLDER_COMMIT));
     input.damage.clear();
     input.salvaged = Some((salvage, server));
     Ok(may_lack_end)

@@ -1,11 +1,15 @@
-//! Opens the sources. Besides what `rewind` takes, a source may be a state without a log.
+//! Opens the sources. Each is read in the first of these ways that works:
+//!
+//! 1. As a state without a log: a database or a snapshot folder.
+//! 2. As `rewind` reads it. A damaged log of jobs is salvaged.
+//! 3. If the log cannot be opened, as the state in any place where a server keeps one.
 
 use std::path::Path;
 use std::sync::Arc;
 
+use super::{Error, KeySources, Moment, Request, salvage};
 use crate::backup;
 use crate::event::Observer;
-use crate::keys::{Error, KeySources, Moment, Request, salvage};
 use crate::model::{Code, LogIndex};
 use crate::node::check_snapshots;
 use crate::rewind::input::{Input, Kind, Opening, State};
@@ -15,7 +19,7 @@ use crate::store::etcd_wal::{SavedStore, read_etcdctl_backup};
 use crate::store::open::lock_shared;
 use crate::store::servers::keys::{Scratch, StateFile};
 use crate::store::servers::{SavedForm, all};
-use crate::store::{Found, Level, OpenError, Owner, Snapshots, StoreError};
+use crate::store::{Found, Level, Owner, Snapshots, StoreError};
 use crate::vfs::{Clock, FileKind, Fs};
 
 /// A source, and what its check has found or left out.
@@ -34,68 +38,85 @@ impl From<Input> for Checked {
     }
 }
 
-pub(super) fn open(
-    request: &Request,
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    path: &Path,
-    observer: &mut dyn Observer,
-) -> Result<KeySources, Error> {
-    let source = NamedSource::open(fs, clock, path, &request.open, request.live.as_ref(), observer)
-        .map_err(rewind::Error::from)?;
-    let Checked { input: own, doubts, mut notes, .. } = open_one(request, source, clock, observer)?;
-    if let Some(opened) = own.opened()
-        && let Err(refusal) = opened.description.refuse_set_aside()
-    {
-        opened.description.refuse_outdated()?;
-        // The new name may be what hides the server.
-        own.server().and_then(|it| it.operation.keys).ok_or(refusal)?;
-        let log = opened.description.store.display();
-        notes.push(format!("{log} is named like a copy, so it may be missing later entries"));
-    }
-    let mut bases = Vec::new();
-    for path in &request.bases {
-        let source = NamedSource::stopped(fs, path, &request.open);
-        let mut base = open_one(request, source, clock, observer)?;
-        if base.input.parts.is_empty()
-            && let Some(why) = base.doubts.pop()
+impl Request {
+    /// Opens a data directory, a backup, a saved snapshot, a store file or a snapshot folder, and the bases.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn open(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<KeySources, Error> {
+        let source = NamedSource::open(fs, clock, path, &self.open, self.live.as_ref(), observer)
+            .map_err(rewind::Error::from)?;
+        let Checked { input: own, doubts, mut notes, .. } =
+            open_one(self, source, clock, observer)?;
+        // A log that is named like a copy is read with a note, unless another log may have continued it.
+        if let Some(opened) = own.opened()
+            && let Err(refusal) = opened.description.refuse_set_aside()
         {
-            return Err(rewind::Refusal::UnsoundBase { base: path.clone(), why }.into());
+            opened.description.refuse_outdated()?;
+            // If the server is unknown, the new name may be the cause, so that refusal is reported.
+            own.server().and_then(|server| server.operation.keys).ok_or(refusal)?;
+            let log = opened.description.store.display();
+            notes.push(format!("{log} is named like a copy, so it may be missing later entries"));
         }
-        notes.extend(base.notes.iter().map(|note| format!("{}: {note}", path.display())));
-        bases.push(base.input);
+
+        let mut bases = Vec::new();
+        for path in &self.bases {
+            let source = NamedSource::stopped(fs, path, &self.open);
+            let mut base = open_one(self, source, clock, observer)?;
+            // A base without entries has only its state, so that state must be sound.
+            if base.input.parts.is_empty()
+                && let Some(why) = base.doubts.pop()
+            {
+                return Err(rewind::Refusal::UnsoundBase { base: path.clone(), why }.into());
+            }
+            notes.extend(base.notes.iter().map(|note| format!("{}: {note}", path.display())));
+            bases.push(base.input);
+        }
+
+        // Without a log, only the newest state shows which server has written the source.
+        let scratch = Scratch { fs: Arc::clone(fs), dir: self.scratch.clone() };
+        let has_log = own.log.is_some() || own.salvaged.is_some();
+        let mut server = own.server();
+        let mut lone_state = None;
+        if !has_log
+            && let Some(newest) = own.states.iter().max_by_key(|state| state.index)
+            && let Some(files) = &newest.files
+        {
+            let file = files.state_file(&scratch, observer)?;
+            server = owner_of(&file, own.saved);
+            // The state of a node that has lost its log is not what the operator has named.
+            if own.name == path {
+                lone_state = Some(file);
+            }
+        }
+        let server = server.ok_or(Error::OtherServer)?;
+        Ok(KeySources {
+            server,
+            reader: server.operation.keys.ok_or(Error::OtherServer)?,
+            assumes_commits: false,
+            request: self.clone(),
+            scratch,
+            own,
+            bases,
+            lone_state,
+            doubts,
+            notes,
+        })
     }
-    let scratch = Scratch { fs: Arc::clone(fs), dir: request.scratch.clone() };
-    let has_log = own.log.is_some() || own.salvaged.is_some();
-    let newest = if has_log { None } else { own.states.iter().max_by_key(|it| it.index) };
-    let files = newest.and_then(|state| state.files.as_ref());
-    let lone_state = files.map(|files| files.state_file(&scratch, observer)).transpose()?;
-    let server = match &lone_state {
-        Some(file) => owner_of(file, own.saved),
-        None => own.server(),
-    };
-    // The state of a node that has lost its log is not what the operator has named.
-    let lone_state = if own.name == path { lone_state } else { None };
-    let (server, reader) =
-        server.and_then(|it| Some((it, it.operation.keys?))).ok_or(Error::OtherServer)?;
-    let request = request.clone();
-    Ok(KeySources {
-        server,
-        reader,
-        assumes_commits: false,
-        request,
-        scratch,
-        own,
-        bases,
-        lone_state,
-        doubts,
-        notes,
-    })
 }
 
+/// The first server that recognises the state in `file` as its own.
 fn owner_of(file: &StateFile, form: Option<SavedForm>) -> Option<Owner> {
     let servers = form.map_or_else(|| all().collect(), SavedForm::servers);
-    servers.into_iter().find(|it| it.operation.keys.is_some_and(|it| (it.is_own_state)(file)))
+    servers
+        .into_iter()
+        .find(|server| server.operation.keys.is_some_and(|reader| (reader.is_own_state)(file)))
 }
 
 fn open_one(
@@ -107,16 +128,14 @@ fn open_one(
     if let Some(state) = open_state(request, &source, clock, observer)? {
         return Ok(state);
     }
-    let (options, scratch) = (&request.open, request.scratch.as_path());
+
+    let options = &request.open;
+    let opening = Opening { options, scratch: &request.scratch, database_level: request.level };
     let mut input = Input::empty(&source.fs, &source.path);
-    let failure = match input.read(
-        source,
-        clock,
-        Opening { options, scratch, database_level: request.level },
-        observer,
-    ) {
+    let failure = match input.read(source, clock, opening, observer) {
+        Ok(()) => None,
         Err(rewind::Error::Source(_, error)) if !error.is_locked() => Some(error),
-        read => read.map(|()| None)?,
+        Err(error) => return Err(error.into()),
     };
     // Later entries do not change the history in a store.
     let needs_log = !matches!(request.moment, Moment::Revision(_));
@@ -124,26 +143,37 @@ fn open_one(
     if let Some(failure) = failure
         && input.salvaged.is_none()
     {
-        for place in all().filter_map(|it| it.operation.keys).flat_map(|it| it.state_paths) {
+        for place in
+            all().filter_map(|server| server.operation.keys).flat_map(|reader| reader.state_paths)
+        {
             let source = NamedSource::stopped(&input.fs, &input.path.join(place), options);
             if let Ok(Some(mut state)) = open_state(request, &source, clock, observer) {
-                let lost = format!("entries after {} may be lost: {failure}", state.input.last());
-                state.doubts.extend(needs_log.then_some(lost));
+                if needs_log {
+                    let last = state.input.last();
+                    state.doubts.push(format!("entries after {last} may be lost: {failure}"));
+                }
                 return Ok(state);
             }
         }
         return Err(rewind::Error::Source(input.name, failure).into());
     }
-    // A server may not start without its state file, but a whole log still has all its writes.
-    if input.first() == LogIndex(1) && input.states.iter().all(|it| it.files.is_some()) {
+
+    // A server may not start without its state file, but a whole log still has all its writes. They can
+    // be applied to the empty state.
+    if input.first() == LogIndex(1) && input.states.iter().all(|state| state.files.is_some()) {
         input.states.push(State { index: LogIndex(1), ..State::default() });
     }
-    let of_salvage = may_lack_end.then(|| format!("entries after {} may be lost", input.last()));
-    let doubt = if needs_log { of_salvage.or(doubt_about_end(&input)) } else { None };
+    let doubt = if !needs_log {
+        None
+    } else if may_lack_end {
+        Some(format!("entries after {} may be lost", input.last()))
+    } else {
+        doubt_about_end(&input)
+    };
     Ok(Checked { doubts: Vec::from_iter(doubt), ..input.into() })
 }
 
-/// Opens `path` for its intact snapshots or its store, whatever has become of the log.
+/// Opens `path` for its intact snapshots or its store, even if the log is damaged or missing.
 pub(crate) fn open_intact_state(
     request: &Request,
     fs: &Arc<dyn Fs>,
@@ -152,23 +182,22 @@ pub(crate) fn open_intact_state(
     observer: &mut dyn Observer,
 ) -> Option<Input> {
     let source = NamedSource::stopped(fs, path, &request.open);
-    let checked = open_one(request, source, clock, observer)
-        .ok()
-        .filter(|checked| !checked.has_damaged_state)?;
-    Some(checked.input)
+    let checked = open_one(request, source, clock, observer).ok()?;
+    if checked.has_damaged_state { None } else { Some(checked.input) }
 }
 
 /// Why the log may have had entries after its last one.
 fn doubt_about_end(node: &Input) -> Option<String> {
     let last = node.last();
-    let at_end = node.damage.iter().find(|it| {
-        let is_last = it.index.map_or(node.parts.len() <= 1, |it| it >= last);
-        it.code == Code::OLDER_COMMIT || (it.is_error() && is_last)
-    });
-    let beyond = after(last, node.last_known());
-    let lost =
-        beyond.map(|it| format!("the node had {}, which the log does not contain", it.words()));
-    lost.or(at_end.map(|it| format!("entries after {last} may be lost: {it}")))
+    if let Some(lost) = after(last, node.last_known()) {
+        return Some(format!("the node had {}, which the log does not contain", lost.words()));
+    }
+    let at_end = node.damage.iter().find(|finding| {
+        // Damage without an index may be at the end, unless a hole in the log explains it.
+        let is_last = finding.index.map_or(node.parts.len() <= 1, |index| index >= last);
+        finding.code == Code::OLDER_COMMIT || (finding.is_error() && is_last)
+    })?;
+    Some(format!("entries after {last} may be lost: {at_end}"))
 }
 
 /// `None` unless the source is a database or a snapshot folder.
@@ -182,10 +211,11 @@ fn open_state(
         return Ok(None);
     }
     // A running server changes its database in place.
-    let is_file = fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File);
-    let lock = is_file.then(|| lock_shared(fs.as_ref(), clock, path, request.open.lock_timeout));
-    let unopened = |it| rewind::Error::Source(path.to_owned(), Box::new(OpenError::from(it)));
-    let lock = lock.transpose().map_err(unopened)?.flatten();
+    let mut lock = None;
+    if fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File) {
+        lock = lock_shared(fs.as_ref(), clock, path, request.open.lock_timeout)
+            .map_err(|error| rewind::Error::Source(path.to_owned(), Box::new(error.into())))?;
+    }
     let mut state = match found {
         Ok(_) => database(fs, path, observer)?,
         Err(_) => folder(fs, path, observer)?,
@@ -208,53 +238,51 @@ fn database(
     let store = SavedStore::open(fs.as_ref(), path)?;
     let verified = backup::verify(fs, path, Level::Full, observer)
         .map_err(|error| rewind::Error::Archive(path.to_owned(), Box::new(error)))?;
-    let errors = verified.findings.iter().filter(|it| it.is_error());
-    checked.doubts.extend(errors.map(ToString::to_string).take(1));
+    let error = verified.findings.iter().find(|finding| finding.is_error());
+    checked.doubts.extend(error.map(ToString::to_string));
     let index = LogIndex(store.as_ref().map_or(0, SavedStore::applied));
     let kind = store.map_or(Kind::InPlace, |store| Kind::SavedStore(Box::new(store)));
     let files = Some(checked.input.files(path.to_owned(), kind));
-    let (members, revision) = (found.members, found.revision.unwrap_or_default());
     checked.input.saved = Some(SavedForm::Database);
     checked.input.states.push(State {
         index,
         needs_after: index,
         term: None,
-        members,
-        revision,
+        members: found.members,
+        revision: found.revision.unwrap_or_default(),
         files,
     });
     Ok(Some(checked))
 }
 
 /// The folder of a snapshot, a directory of them, or the database that a server has in their place.
-/// If none is sound, the newest is read all the same.
+/// If none is sound, the newest is read anyway.
 fn folder(
     fs: &Arc<dyn Fs>,
     path: &Path,
     observer: &mut dyn Observer,
 ) -> Result<Option<Checked>, Error> {
-    let (snapshots, saved) =
-        match (Snapshots::of_state_file(fs, path)?, Snapshots::of_folder(fs, path)?) {
-            (Some(database), _) => (database, Some(SavedForm::Sealed)),
-            (None, Some(folders)) => (folders, None),
-            (None, None) => return Ok(None),
-        };
+    let database = Snapshots::of_state_file(fs, path)?;
+    let saved = database.is_some().then_some(SavedForm::Sealed);
+    let Some(snapshots) = database.or(Snapshots::of_folder(fs, path)?) else { return Ok(None) };
     let findings = check_snapshots(Some(&snapshots), Level::Full, observer)?.findings;
     let mut checked = Checked::from(Input::empty(fs, path));
     checked.input.saved = saved;
     checked.input.add_snapshots(&snapshots, &findings);
-    let fault = findings.iter().find(|it| it.is_error()).or(findings.first());
-    if checked.input.states.is_empty() {
-        checked.input.states = std::mem::take(&mut checked.input.damaged_states);
-        checked.doubts.extend(fault.map(ToString::to_string));
-    } else {
-        checked.notes.extend(fault.filter(|it| it.is_error()).map(|it| format!("not used: {it}")));
+    let error = findings.iter().find(|finding| finding.is_error());
+    if !checked.input.states.is_empty() {
+        checked.notes.extend(error.map(|error| format!("not used: {error}")));
+        return Ok(Some(checked));
     }
-    match checked.doubts.first().filter(|_| checked.input.states.is_empty()) {
-        Some(why) => {
-            let (path, reason) = (path.to_owned(), why.clone());
-            Err(StoreError::NotFound { path, reason, seen: Vec::new() }.into())
+    checked.input.states = std::mem::take(&mut checked.input.damaged_states);
+    if let Some(fault) = error.or(findings.first()) {
+        let reason = fault.to_string();
+        if checked.input.states.is_empty() {
+            return Err(
+                StoreError::NotFound { path: path.to_owned(), reason, seen: Vec::new() }.into()
+            );
         }
-        None => Ok(Some(checked)),
+        checked.doubts.push(reason);
     }
+    Ok(Some(checked))
 }
