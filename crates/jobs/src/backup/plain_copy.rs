@@ -207,7 +207,7 @@ fn write(
         let copied = if precopies.take(root, &file.path, &place, &top) {
             update_duplicate(fs, &file.path, &place, observer)
         } else {
-            duplicate(fs, (&file.path, &place), observer)
+            duplicate(fs, &file.path, &place, observer)
         };
         copied.map_err(|error| match error {
             change::Error::Store(StoreError::Stopped) => Error::Cancelled,

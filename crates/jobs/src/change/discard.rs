@@ -313,7 +313,7 @@ impl Node {
                 if *kind == FileKind::Link {
                     duplicate_link(fs, from, &copy)?;
                 } else {
-                    duplicate(fs, (from, &copy), observer)?;
+                    duplicate(fs, from, &copy, observer)?;
                 }
                 unsynced.add(&copy);
             }

@@ -142,7 +142,8 @@ pub(super) fn copy_contents(
 /// Copies a file with its owner and mode, syncs the copy, and compares it.
 pub(crate) fn duplicate(
     fs: &dyn Fs,
-    (from, to): (&Path, &Path),
+    from: &Path,
+    to: &Path,
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
     let found = fs.metadata(from).map_err(failed("access", from))?;

@@ -217,7 +217,7 @@ impl Switch<'_> {
     fn copy_over(&mut self, from: &Path, to: &Path) -> Result<(), Error> {
         let partial = with_suffix(to, PARTIAL_SUFFIX);
         remove_tree(self.fs, &partial)?;
-        let copied = duplicate(self.fs, (from, &partial), self.observer)
+        let copied = duplicate(self.fs, from, &partial, self.observer)
             .and_then(|()| self.fs.rename(&partial, to).map_err(failed("rename", &partial)));
         if copied.is_err() {
             let _reports_first_error = remove_tree(self.fs, &partial);

@@ -147,7 +147,7 @@ impl Outline {
     }
 
     /// Without `has_digests`, all shared entries are unknown.
-    pub fn compare(&self, other: &Outline, (by_terms, has_digests): (bool, bool)) -> Contents {
+    pub fn compare(&self, other: &Outline, by_terms: bool, has_digests: bool) -> Contents {
         let mut contents = Contents::default();
         let between =
             |from: u64, end: u64| IndexRange::new(LogIndex(from), LogIndex(end.checked_sub(1)?));

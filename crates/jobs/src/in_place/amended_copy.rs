@@ -33,7 +33,7 @@ pub(super) fn write(
     fs.create_dir(copy).map_err(|error| IoError::new("create", copy, error))?;
     let originals = files_of(fs.as_ref(), log)?;
     for file in &originals {
-        duplicate(fs.as_ref(), (file, &moved(file, copy)), observer)?;
+        duplicate(fs.as_ref(), file, &moved(file, copy), observer)?;
     }
     append_states(fs, copy, amend).map_err(|error| store_error(copy, error))?;
 

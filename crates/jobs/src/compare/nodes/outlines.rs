@@ -91,7 +91,7 @@ pub(super) fn merge(
             let have_no_extensions = !outline_a.has_extensions && !outline_b.has_extensions;
             let fields = merge.fields_between(a, b).entry;
             let has_digests = fields.payload && (hold_extensions || have_no_extensions);
-            let contents = outline_a.compare(outline_b, (fields.term, has_digests));
+            let contents = outline_a.compare(outline_b, fields.term, has_digests);
             let tell = |kind, entries| {
                 let nodes = [node_a, node_b].map(|node| node.path.to_owned());
                 Untold { group: group.clone(), kind, entries, nodes }
