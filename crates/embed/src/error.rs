@@ -129,6 +129,19 @@ impl From<IoError> for Error {
     }
 }
 
+/// Tells the operator about something that does not stop a start, an import or an export.
+pub(crate) fn warn(path: &Path, what: &str) {
+    // Applications filter by this target, which the progress of an import has too.
+    #[cfg(feature = "tracing")]
+    tracing::warn!(target: "raftlog_embed::import", "{}: {what}", path.display());
+    // A closed stream must not stop the node.
+    #[cfg(not(feature = "tracing"))]
+    let _ = std::io::Write::write_all(
+        &mut std::io::stderr(),
+        format!("raftlog: {}: {what}\n", path.display()).as_bytes(),
+    );
+}
+
 #[cfg(test)]
 mod tests {
     use std::io;
@@ -146,16 +159,4 @@ mod tests {
             assert!(error.to_string().ends_with("cannot create data: no permission"), "{error}");
         }
     }
-}
-
-/// Tells the operator about something that does not stop a start, an import or an export.
-pub(crate) fn warn(path: &Path, what: &str) {
-    #[cfg(feature = "tracing")]
-    tracing::warn!("{}: {what}", path.display());
-    // A closed stream must not stop the node.
-    #[cfg(not(feature = "tracing"))]
-    let _ = std::io::Write::write_all(
-        &mut std::io::stderr(),
-        format!("raftlog: {}: {what}\n", path.display()).as_bytes(),
-    );
 }

@@ -10,7 +10,7 @@ use crate::catch_up::{
 };
 use crate::threads::unblock;
 use crate::{Builder, Codec, Error};
-use raftlog_embed::{Adapter, Export, Import, Work};
+use raftlog_embed::{Adapter, Work};
 use raftlog_model::GroupId;
 use raftlog_store_core::codec::Encoding;
 

@@ -13,7 +13,7 @@ use raft::{GetEntriesContext, Storage, StorageError};
 use crate::beside::beside;
 use crate::own_snapshot::{OwnSnapshot, await_snapshots};
 use crate::{Builder, Error, Groups, LogStore, Record, log_id};
-use raftlog_embed::{Export, Import, Progress, RowDigest, Work};
+use raftlog_embed::{Export, Progress, RowDigest, Work};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::GroupId;
