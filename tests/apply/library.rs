@@ -18,6 +18,18 @@ fn run(shell: &Case, conversion: &Conversion, node: &str) -> Result<Converted, E
 }
 
 #[test]
+fn the_plan_names_the_state_machine_at_its_final_path() {
+    let shell = Case::with_two_servers();
+    unpack("1-shared-file", &shell.dir);
+    let state = shell.path("n1/state.redb");
+    let mut conversion = Conversion::to(Format::FastLog);
+    conversion.other_tables_to = Some(state.clone());
+    let outcome = run(&shell, &conversion, "n1").unwrap().outcome.unwrap();
+    let notes = outcome.migration.plan.notes;
+    assert!(notes.iter().any(|note| note.contains(state.to_str().unwrap())), "{notes:?}");
+}
+
+#[test]
 fn one_call_converts_a_node_and_one_rolls_it_back_with_its_state_machine() {
     let shell = Case::with_two_servers();
     unpack("1-shared-file", &shell.dir);
