@@ -254,7 +254,7 @@ impl<'c> Catcher<'c> {
             let (copy, room) =
                 (copy.map_err(no_scratch)?, fs.free_bytes(scratch).unwrap_or_default());
             let progress = &mut progress(meter, observer);
-            match FileCopy::new((source, *found, habits), (copy, room), now, progress) {
+            match FileCopy::new(source, *found, habits, copy, room, now, progress) {
                 // The next listing lacks it, or has its replacement.
                 Err(error) if error.kind() == GONE => {}
                 copy => {

@@ -82,15 +82,18 @@ pub struct FileCopy {
 impl FileCopy {
     /// Copies `source` into the empty `copy`, which has `room` for so many bytes.
     pub fn new(
-        (source, listed, habits): (Box<dyn VfsFile>, Metadata, Habits),
-        (copy, room): (Box<dyn VfsFile>, Option<u64>),
+        source: Box<dyn VfsFile>,
+        listed: Metadata,
+        habits: Habits,
+        copy: Box<dyn VfsFile>,
+        room: Option<u64>,
         now: Duration,
         progress: &mut Progress<'_>,
     ) -> io::Result<FileCopy> {
         let can_share = copy.share_blocks_of(source.as_ref());
         if !can_share {
             check_room(source.as_ref(), room)?;
-            copy_stored(source.as_ref(), source.size()?, (copy.as_ref(), 0), progress)?;
+            copy_stored(source.as_ref(), source.size()?, copy.as_ref(), 0, progress)?;
         }
         let source = (!is_at_rest(&listed, now)).then_some(source);
         let writing = habits.writing;
@@ -208,7 +211,7 @@ impl FileCopy {
             return Ok(self.tail.contains(&end));
         }
         files.copy.set_size(0)?;
-        copy_stored(source, source.size()?, (files.copy, 0), progress).map(|()| false)
+        copy_stored(source, source.size()?, files.copy, 0, progress).map(|()| false)
     }
 
     /// After the proof: removes what the server has written after the end of the log.
@@ -250,12 +253,13 @@ fn read(file: &dyn VfsFile, offset: u64, len: usize) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Copies the first `size_bytes` of `source` to an offset of `copy`, where nothing is written yet.
+/// Copies the first `size_bytes` of `source` to offset `start` of `copy`, where nothing is written yet.
 /// Holes and zeros take no space.
 pub fn copy_stored(
     source: &dyn VfsFile,
     size_bytes: u64,
-    (copy, start): (&dyn VfsFile, u64),
+    copy: &dyn VfsFile,
+    start: u64,
     progress: &mut Progress<'_>,
 ) -> io::Result<()> {
     let mut at = 0;

@@ -218,7 +218,7 @@ impl<'c> Copier<'c> {
         if self.copying.spares(&found, start) || !has_room() {
             return Ok(Shown::Below);
         }
-        copy_stored(source.as_ref(), found.size_bytes, (copy.as_ref(), start), progress)?;
+        copy_stored(source.as_ref(), found.size_bytes, copy.as_ref(), start, progress)?;
         Ok(Shown::File(found, Arc::clone(copy), start))
     }
 }

@@ -14,12 +14,13 @@
 //! 1. If the options contain a layout, or the tables that a FastLog has recorded (`recorded`), neither
 //!    search runs. Other options narrow the searches.
 //! 2. Otherwise the codec search runs first.
-//! 3. If it finds no log, or refuses one as an unknown encoding, the layout search is the fallback,
-//!    unless the options rule that out ([`Hint::after`]). If the layout search finds no log either, the
-//!    error of the codec search is returned. After any other error of the codec search, such as two
-//!    logs in one file, the layout search does not run.
+//! 3. If it finds no log, or refuses one as unsupported, the layout search is the fallback, unless the
+//!    options rule that out ([`Hint::after`]). If the layout search finds no log either, the error of the
+//!    codec search is returned. After any other error of the codec search, such as two logs in one file,
+//!    the layout search does not run.
 //! 4. If it finds a log, `rank` rates how well the codec reads the vote, the purge mark and the commit
-//!    index. If the codec misses nothing, or the user has chosen it, the search ends.
+//!    index. If the codec has the best rank, the search ends. `rank` says when the user's choice of a
+//!    codec is enough for that.
 //! 5. Otherwise the layout search runs as a challenger, on the log tables that the codec search has
 //!    found. The layout wins only if it has the same groups and a strictly higher rank.
 
@@ -126,8 +127,8 @@ pub fn search(pages: &Pages, tables: &[Table], given: &RedbSchema) -> Result<Log
     if let Some(reading) = Reading::in_schema(given) {
         return Log::described(pages, tables, reading);
     }
-    if let Some((schema, layout)) = recorded::in_schema(given) {
-        let (assigned, others) = assign(pages, tables, schema, layout)?;
+    if let Some((schema, table_layout)) = recorded::in_schema(given) {
+        let (assigned, others) = assign(pages, tables, schema, table_layout)?;
         return Ok(Log::named(AssignedTables { others, ..assigned }));
     }
     match search_named(pages, tables, given) {

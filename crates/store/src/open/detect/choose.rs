@@ -1,4 +1,5 @@
-//! Chooses the log that a server would open, by setting the other candidates aside in this order:
+//! Chooses the log that a server would open. If a path could not be read and no log is at its server's
+//! place, the choice fails with that error. Otherwise the other candidates are set aside in this order:
 //!
 //! 1. A file that only has the term and the vote of another candidate (`stable_file`).
 //! 2. A redb database without a log (`redb_files`).

@@ -1,8 +1,9 @@
 //! Ignores the folders that are copies of an application's node.
 //!
 //! A folder is such a copy if it repeats the path of a redb log, a FastLog or a placeholder of the
-//! node, and either its name marks a copy or its log proves to be one. This rule does not look at
-//! other formats, because a server's log is known by its place.
+//! node, and either its name marks a copy or its log proves to be one. Other formats do not make
+//! a folder a copy, because a server's log is known by its place. Inside a copy, stores of every format are
+//! ignored.
 
 use std::path::Path;
 use std::sync::Arc;

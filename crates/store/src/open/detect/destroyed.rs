@@ -3,7 +3,8 @@
 //!
 //! 1. If every log that was found is named like a copy of one file without a format, that file is the
 //!    destroyed log, and detection fails ([`destroyed_original`]).
-//! 2. If no log was found, a single redb file in which entries remain is the log ([`headless_redb`]).
+//! 2. If no log was found, a single redb file in which entries remain is the destroyed log
+//!    ([`headless_redb`]). It is opened only with `--from redb`.
 //! 3. If a log was chosen, but nothing proves that the node uses it, each destroyed file that may have
 //!    been the real log gets a finding ([`doubts`]).
 
@@ -79,9 +80,13 @@ fn is_copy_of(fs: &dyn Fs, dir: &Path, log: &Path, file: &OtherFile) -> bool {
         && log.extension().is_none_or(|ending| ending != "fastlog");
     let is_alike = log.extension() == path.extension() || log.file_stem() == path.file_stem();
     let is_called_copy = is_alike && has_word_for_copy(dir, log) && !has_word_for_copy(dir, path);
-    let is_in_copy_folder = path.extension() == Some("redb".as_ref())
-        && copy_folders(&[path, log], |_, _, _| true).iter().any(|folder| log.starts_with(folder));
-    (is_named_after || is_called_copy || is_in_copy_folder) && was_database(fs, file)
+    let is_in_copy_folder = || {
+        path.extension() == Some("redb".as_ref())
+            && copy_folders(&[path, log], |_, _, _| true)
+                .iter()
+                .any(|folder| log.starts_with(folder))
+    };
+    (is_named_after || is_called_copy || is_in_copy_folder()) && was_database(fs, file)
 }
 
 /// Whether a file of no format is named like a database that may hold a log.

@@ -12,7 +12,8 @@
 //!    show that the log is missing (`expected`).
 //! 6. Choose the log that a server would open (`choose`). If all logs are only copies of a destroyed
 //!    file, report that file as the damaged log (`destroyed`).
-//! 7. If there is no log, fall back on a damaged redb file or an exported FastLog, or fail (`no_log`).
+//! 7. If there is no log, open a redb file without its beginning if `--from redb` is given, or else an
+//!    exported FastLog, or fail (`no_log`).
 //! 8. Unless the log is opened alone, report whether it is misplaced (`misplaced`), whether another
 //!    file may have been the real log (`destroyed`), and what lies beside it (`neighbours`).
 
@@ -47,8 +48,12 @@ struct Detection<'d> {
     options: &'d OpenOptions,
     contents: DirectoryContents,
     empty_places: Vec<ExpectedLog>,
-    /// Where the log should have been. This is the first empty place, until step 7 asks for evidence.
-    missing_at: Option<PathBuf>,
+    /// The best guess so far of where the log should have been. Step 8 compares the log with it.
+    ///
+    /// It begins as the first empty place, which is only a suspicion. Step 4 clears it if the remains of
+    /// the requested log are there. Step 7 replaces it with what the evidence shows, and only that result
+    /// is reported as missing when no log is found.
+    presumed_place: Option<PathBuf>,
 }
 
 /// Recognises the log in the directory `dir`.
@@ -75,7 +80,7 @@ pub(super) fn detect_directory(
 
     // A running server may be in the middle of creating its log.
     let empty_places = if options.live { Vec::new() } else { contents.empty_places() };
-    let missing_at = empty_places.first().map(|place| place.path.clone());
+    let presumed_place = empty_places.first().map(|place| place.path.clone());
 
     let identified = follow_placeholders(shared, &mut contents)?;
     let mut old_logs = take_old_logs(shared, &mut contents.candidates, &identified, &options.redb);
@@ -83,7 +88,8 @@ pub(super) fn detect_directory(
         old_logs.take_conversion(&mut contents.candidates);
     }
 
-    let mut detection = Detection { shared, fs, dir, options, contents, empty_places, missing_at };
+    let mut detection =
+        Detection { shared, fs, dir, options, contents, empty_places, presumed_place };
     let in_other_formats = detection.keep_requested_format()?;
     let mut copy_faults = detection.take_half_copies();
     copy_faults.extend(copy_folder_faults);
@@ -125,7 +131,7 @@ impl Detection<'_> {
         // The search cannot recognise a log whose beginning is destroyed, so its place seems empty.
         let has_remains =
             |log: &mut PathBuf| format_of_remains(self.shared, log) == Some(requested);
-        if let Some(log) = self.missing_at.take_if(has_remains) {
+        if let Some(log) = self.presumed_place.take_if(has_remains) {
             let remains = self.take_remains(&log, requested);
             self.contents.candidates.push(remains);
         }
@@ -197,22 +203,24 @@ impl Detection<'_> {
         exported: &mut Vec<Candidate>,
         chosen: &Chosen,
     ) -> Result<Candidate, OpenError> {
+        // Any program may use the same names as a server, so the suspicion now needs evidence. Beside an
+        // exported FastLog, the first empty place is kept without evidence.
         if exported.is_empty() {
-            // Any program may use the same names as a server, so an empty place alone proves nothing.
-            self.missing_at = self.contents.place_of_lost_log(self.fs, &self.empty_places);
+            self.presumed_place = self.contents.place_of_lost_log(self.fs, &self.empty_places);
         }
         if let Some(file) = headless_redb(self.shared, &self.contents.other_files) {
             if self.options.format == Some(Format::Redb) {
                 return Ok(self.take_remains(&file, Format::Redb));
             }
-            self.missing_at = Some(file);
+            // The damaged file is stronger evidence than any empty place.
+            self.presumed_place = Some(file);
         }
         // The program may have exported its log to a store that raftlog cannot read.
         let accepts_fastlog = self.options.format.is_none_or(|format| format == Format::FastLog);
         if accepts_fastlog && let Some(newest) = exported.pop() {
             return Ok(newest);
         }
-        Err(no_log_error(self.shared, self.dir, &self.contents, self.missing_at.take(), chosen))
+        Err(no_log_error(self.shared, self.dir, &self.contents, self.presumed_place.take(), chosen))
     }
 
     /// Describes `log`, with the findings about its place and about the other files in the directory.
@@ -223,8 +231,8 @@ impl Detection<'_> {
         identified: Option<&Identified>,
         copy_faults: Vec<Finding>,
     ) -> Result<Recognised, OpenError> {
-        let Detection { shared, fs, dir, options, contents, missing_at, .. } = self;
-        let placement = Placement::of(shared, dir, &log, missing_at);
+        let Detection { shared, fs, dir, options, contents, presumed_place, .. } = self;
+        let placement = Placement::of(shared, dir, &log, presumed_place);
         let is_misplaced = placement.server_place.is_some();
 
         let mut place_faults = Vec::from_iter(empty_raft_db_fault(&log, &contents.other_files));

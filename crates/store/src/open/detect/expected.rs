@@ -6,7 +6,8 @@
 //!    is only part of a copy below a server's log.
 //! 3. Any program may use the same names, so a log counts as *lost* from an empty place only with
 //!    evidence: files that the server has written, the server's layout without any unknown file, a
-//!    compressed log, or a deleted log that is still open.
+//!    compressed log, or a deleted log that is still open. Empty files and `node-id` do not count as
+//!    unknown files.
 //!
 //! A database that raftlog cannot read may also show that a log is lost: see [`LostLog`] and
 //! [`DirectoryContents::log_lost_beside_state`].

@@ -77,8 +77,8 @@ impl Placement {
 
 /// Where the server of `log` looks for it, according to rules 1 and 3.
 fn server_place(dir: &Path, log: &Candidate, empty_place: Option<PathBuf>) -> Option<PathBuf> {
-    let before_rename = place_before_rename(&log.path).filter(|place| place.starts_with(dir));
-    let place = empty_place.or(before_rename)?;
+    let place = empty_place
+        .or_else(|| place_before_rename(&log.path).filter(|place| place.starts_with(dir)))?;
     let wal = place.with_file_name("wal");
     let place = [place, wal].into_iter().find(|place| has_usual_name(log.format, place))?;
     log.path.starts_with(data_dir(log.format, &place)?).then_some(place)
@@ -93,7 +93,8 @@ fn place_before_rename(log: &Path) -> Option<PathBuf> {
     places.into_iter().find(|place| is_in_copied_folder(place, log))
 }
 
-/// The changes that move `log` to `place`. `None` if the files there show that `log` is only a copy.
+/// The changes that move `log` to `place`. `None` if the files there show that `log` is only a copy, or
+/// if the folder of `place` is empty.
 fn move_back(fs: &dyn Fs, log: &Path, place: &Path) -> Option<Vec<FileChange>> {
     let is_gone = |path: &Path| fs.symlink_metadata(path).is_err();
     let folder = parent_of(place);

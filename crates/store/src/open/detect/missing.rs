@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use super::compressed::unpacking;
 use super::{is_named_like_log, is_nonempty_dir};
-use crate::api::Level;
+use crate::api::{Level, place_of};
 use crate::formats::format_of_remains;
 use crate::servers::content::content;
 use crate::servers::questions::Observation;
@@ -22,7 +22,7 @@ use crate::servers::snapshots::Snapshots;
 use crate::servers::{Owner, Recognised};
 use crate::target::wal_placeholder;
 use raftlog_model::remedy::{Disorder, Precaution, Remedy, RepairEffect};
-use raftlog_model::{Code, FaultKind, Finding, Place};
+use raftlog_model::{Code, FaultKind, Finding};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 /// The harm that a server does if it starts without its log.
@@ -31,8 +31,7 @@ pub(super) const FORGETS_VOTE: &str = "it would create an empty log and lose its
 /// The fault for a path at which a server finds no usable log.
 pub(super) fn no_log_fault(log: &Path, found: String) -> Finding {
     let kind = FaultKind::Rule { expected: "a Raft log".to_owned(), found };
-    let place = Place { file: log.into(), offset_bytes: 0, len_bytes: 0 };
-    Finding::new(Code::DAMAGED_DATABASE, kind).at(place)
+    Finding::new(Code::DAMAGED_DATABASE, kind).at(place_of(log))
 }
 
 /// The fault for an empty or missing log.

@@ -1,7 +1,7 @@
 //! Recognises stores by their content.
 //!
 //! File names are only used to decide which of several stores a server would open, which server
-//! owns a directory, and whether an empty file should have been a log.
+//! owns a directory, and whether an empty or unrecognisable file should have been a log.
 //!
 //! # Terms
 //! - A *candidate* is a store that the search of a directory has found (`walk`).
@@ -21,7 +21,8 @@
 //! A missing log is damage, whereas a directory without any sign of a log is only "not found". Detection
 //! fails with a missing log in these cases, and `missing` words the finding for all but the first:
 //!
-//! - A placeholder leads to no FastLog, and the FastLog was not just moved (`moved`).
+//! - A placeholder leads to no FastLog. If the operator names a directory, `moved` first checks whether the
+//!   FastLog was just moved.
 //! - No readable log is found, but there is a database that a server never has without its log, or
 //!   that only holds the state of a known server whose log is lost (`expected`).
 //! - Every log that is found is a copy of a file whose format is destroyed (`destroyed`).
@@ -31,10 +32,12 @@
 //!
 //! If a second server shares the directory and only its log is missing, the other log is opened with a
 //! warning. In a live copy no place counts as empty, because the server may just be creating its log.
+//! The cases that need no empty place still apply there.
 //!
 //! # When a log has moved
 //! - From redb to FastLog: the placeholder says where to, and `moved` follows it, even if the FastLog was
-//!   renamed since. `old_logs` sets aside what such a move leaves behind.
+//!   renamed since, unless its new path marks it as a copy. `old_logs` sets aside what such a move leaves
+//!   behind.
 //! - Within a server's data directory: a log is found, but the server's place is empty. The log is then
 //!   opened with a finding that says whether it can be moved back (`misplaced`).
 

@@ -11,11 +11,12 @@
 //! 3. If the search has found the recorded FastLog, that is the log.
 //! 4. If nothing is at the recorded path, and exactly one FastLog in use records that it had that name
 //!    and this placeholder, the FastLog was *moved*. It is the log, but gets a warning, because it may
-//!    also be an older copy of a lost log.
+//!    also be an older copy of a lost log. A FastLog whose path has a word for a copy does not count.
 //! 5. If the recorded FastLog exists where the search has not looked, it is the log, provided that it
 //!    is below the placeholder's directory or the placeholder records where it was written.
-//! 6. Otherwise detection fails. If a store is at the recorded path, or access to it is denied, the
-//!    operator is told to specify that path. If not, the log is *missing*.
+//! 6. Otherwise detection fails. If a read in the recorded directory fails, that error is returned. If a
+//!    store is at the recorded path, or access to it is denied, the operator is told to specify that path.
+//!    If not, the log is *missing*.
 
 use std::io::ErrorKind::PermissionDenied;
 use std::path::{Path, PathBuf};

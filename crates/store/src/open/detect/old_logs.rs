@@ -12,6 +12,9 @@
 //! 5. The FastLog itself, if it is a copy that lies below the directory of its original. Otherwise, if
 //!    the only other log is the redb log that it came from, it is noted as a conversion.
 //! 6. The files that are named like copies of its placeholder.
+//!
+//! Rules 2 to 5 are skipped if there is no other log, or if the FastLog has the usual name for a conversion
+//! of the other log. `choose` then decides.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

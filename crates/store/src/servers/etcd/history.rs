@@ -4,8 +4,8 @@
 //! A refused put, or the deletion of a missing key, looks like the request that has made the same change.
 //! So the revisions are matched twice:
 //!
-//! 1. Read the requests of the log and the rows of the store, each once and forwards. Only checksums of
-//!    the keys and values of puts are kept.
+//! 1. Read the requests of the log and the rows of the store, each once and forwards. Of a put, only
+//!    checksums of the key and the value are kept. Deleted keys and ranges are kept whole.
 //! 2. Match backwards, with the latest entries that fit. This gives the lowest revision that the store may
 //!    have had after each entry.
 //! 3. Match forwards, with the earliest entries that fit. This gives the highest such revision.

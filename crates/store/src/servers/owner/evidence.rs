@@ -1,5 +1,6 @@
 //! Decides whether the files in a directory show that a server has kept a log there. Any program may
-//! use a name such as `raft` or `state_machine`, so a name alone never shows that a log is missing.
+//! use a name such as `raft` or `state_machine`, so such a name is not enough. It takes files that the
+//! server has written, or the layout of a young node, which may be no more than an empty `raft/snapshots`.
 
 use std::path::Path;
 

@@ -6,8 +6,9 @@
 //! 1. More than half of the sampled rows lack a field or have a wrong index ([`Ends::of`]).
 //! 2. A field of a record cannot be read, or is no number where its role needs a number ([`misfits`]).
 //!    A field that the layout calls `unknown` is exempt, unless it belongs to the term or the vote.
-//! 3. A record contradicts the log: the current term is absent although an entry has a term, the purge mark
-//!    is impossible, or a field that repeats an end of the log has another value.
+//! 3. A record contradicts the log: the row of the current term exists but has no value although an entry
+//!    has a term, the purge mark is impossible, or a field that repeats an end of the log has another value.
+//!    An absent row is no misfit.
 
 use crate::api::StoreError;
 use crate::codec::ValueCodec;

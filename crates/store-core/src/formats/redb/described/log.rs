@@ -145,8 +145,8 @@ impl DescribedLog {
         ))
     }
 
-    /// Whether the layout has a term, and fits the file.
-    pub fn has_only_guesses(&self) -> bool {
+    /// Whether the layout has a current term, and fits the file. It may still contain guesses.
+    pub fn fits_with_term(&self) -> bool {
         self.has(Role::CurrentTerm) && self.reading.doubts.iter().all(|doubt| doubt.is_guess)
     }
 

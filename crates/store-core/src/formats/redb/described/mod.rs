@@ -5,7 +5,8 @@
 //!
 //! # Terms
 //! - A *layout* ([`LogLayout`]) names the table and the keys of the entries, and lists the records.
-//! - A *record* is a row that belongs to the log but is no entry. Its *stable key* is `TABLE/KEY`.
+//! - A *record* is a row that the layout lists beside the entries. It belongs to the log or to the state
+//!   machine. Its *stable key* is `TABLE/KEY`.
 //! - A *field* says where one value is in a row, and its *role* says what that value means.
 //! - A *description* ([`RecordedLayout`]) is a layout with the types of its tables and what is known about
 //!   its origin. A converted log keeps it in its note.
@@ -22,7 +23,7 @@
 //! 4. A conversion copies the rows unchanged, and stores the description (`recorded`). On FastLog, the
 //!    application either goes on writing its records (`newest_vote`) or uses an adapter (`for_adapter`).
 //! 5. A rollback updates the records (`rollback`), and writes all rows back (`write`). A field that is
-//!    only a guess is an obstacle to the rollback (`guesses`).
+//!    only a guess is an obstacle to the rollback, unless the log keeps its original records (`guesses`).
 //!
 //! `field` and `key` are the two small languages of a layout. `parts` examines the bytes of a row that no
 //! field describes.

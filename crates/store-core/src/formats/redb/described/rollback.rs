@@ -5,7 +5,7 @@
 //! 2. The records are collected from the FastLog and the file of the state machine (`gather`), and
 //!    from the keys of an adapter (`from_adapter`).
 //! 3. The HardState, the purge mark and the ends of the log are written into these records (`update`).
-//!    An unchanged log keeps its original records.
+//!    An unchanged log normally keeps its original records ([`Update::keeps_original_records`]).
 //! 4. Whatever cannot be written becomes an [`Obstacle`], and the caller decides whether to continue
 //!    ([`Returning::state`]).
 //! 5. The payload of each entry is its row. It must have the entry's index and term (`entries`).

@@ -79,7 +79,8 @@ fn add_records(
 impl Writer {
     /// Adds the tables and the records of a group to `transaction`, and returns the writer of its entries.
     pub fn begin(
-        (group, state): (&GroupId, &LogState),
+        group: &GroupId,
+        state: &LogState,
         description: &RecordedLayout,
         transaction: &mut Transaction,
     ) -> Result<Writer, String> {

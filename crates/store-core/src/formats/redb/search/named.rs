@@ -4,8 +4,10 @@
 //! Without options, it takes these steps. With options, `given` replaces the first three.
 //!
 //! 1. Test whether the tables are those of a known project (`projects`).
-//! 2. Sample every other table in every codec (`sample`), and keep the proven logs ([`File::examine`]).
-//!    Without such a log, the project is the result, or else empty tables whose records show the codec.
+//! 2. Sample the other tables in every codec (`sample`), except those for one record ([`is_one_record`]),
+//!    and keep the proven logs ([`File::examine`]). Without such a log, the result is the project if it has
+//!    its log table, or else empty log tables whose records show the codec, or else the project without a
+//!    log table. If none of these is convincing ([`File::by_contents`]), the search fails with `NotFound`.
 //! 3. The proven logs must be the groups of one store (`group_tables`, `names`), or the file is
 //!    ambiguous. Find the tables with their records (`records`).
 //! 4. Refuse a log that is only partly in the codec, which leaves it to the layout search (`unknown`).

@@ -1,7 +1,8 @@
 //! Tests whether the tables of a file are those of a known project.
 //!
 //! The names and types of the tables must be the project's, and their rows must not contradict its
-//! codec. The first project whose entries decode wins. Otherwise the strongest [`Evidence`] decides.
+//! codec. Beside a vote, rows that do not decode may count as damage instead ([`evidence_for`]).
+//! The first project with [`Evidence::Entries`] wins. Otherwise the strongest [`Evidence`] decides.
 
 use std::collections::BTreeSet;
 

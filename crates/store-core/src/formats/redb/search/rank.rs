@@ -5,7 +5,7 @@
 //!
 //! The codec begins with the best rank. It loses rank for a record that the entries contradict, for rows
 //! that it leaves unread (`unread_by`), and for numbers whose order it only assumes. A codec that the user
-//! has named keeps the best rank, unless it is one of the two that say nothing about the records.
+//! has named keeps the best rank, unless it is `JsonObject` or `RaftLog`, which say nothing about the records.
 
 use std::collections::BTreeMap;
 
@@ -39,19 +39,22 @@ struct Rank {
     has_codec: bool,
 }
 
-/// What a codec or a layout knows about the term and the vote, from worst to best.
+/// What a codec or a layout knows about the term and the vote, from worst to best. The ranks of a codec
+/// alternate with those of a layout, so each says how good a layout must be to replace the codec.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Vote {
-    /// A row has the name of a vote, and the codec does not read it.
+    /// A row has the name of a vote, and the codec does not read it. Any layout is better, because the
+    /// codec is known to miss that vote.
     Overlooked,
     /// The layout does not fit the file, or has no term.
     Misfit,
-    /// The codec fails on the record, or only assumes the order of its numbers.
+    /// The codec fails on the record, or only assumes the order of its numbers. A layout that fits is
+    /// better even as a guess, because the user is then asked which reading is right.
     Assumed,
     /// The layout fits, but the user has to confirm it.
     Guessed,
-    /// The codec has no usable vote, and only a proven layout would be better. The record may be
-    /// damaged, or no name points to another one.
+    /// The codec has no usable vote, but the record may be damaged, or no name points to another one.
+    /// That is no evidence against the codec, so only a layout without doubts is better.
     Questionable,
     Read,
 }
@@ -229,8 +232,8 @@ impl NamedCandidate {
         has_same_groups && self.rank_of(layout) > self.rank
     }
 
-    /// The rank of a layout for the same groups. A layout that reads the same values as the codec
-    /// confirms the codec, and ranks no higher.
+    /// The rank of a layout for the same groups. A layout without doubts that reads the same values as the
+    /// codec confirms the codec, and ranks no higher.
     fn rank_of(&self, layout: &DescribedLog) -> Rank {
         let all = &layout.found().groups;
         let further = self.opaque_starts.keys().filter_map(|group| all.get(group));
@@ -242,9 +245,11 @@ impl NamedCandidate {
             && pairs().all(|(own, other)| {
                 (own.hard.term, candidate_in(own)) == (other.hard.term, candidate_in(other))
             });
-        let vote = if !layout.has_only_guesses() {
+        let vote = if !layout.fits_with_term() {
             Vote::Misfit
         } else if layout.has_doubts() {
+            // This beats `Assumed` even with the codec's values. The doubt may be a second reading of the
+            // record, and the user is only asked about it if the layout wins.
             Vote::Guessed
         } else if has_same_vote {
             self.rank.vote

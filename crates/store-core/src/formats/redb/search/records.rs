@@ -1,8 +1,8 @@
 //! Finds the record tables of a redb file, which hold a node's term, vote and similar values. Their
 //! rows become the log's stable keys: the key-value pairs kept alongside the entries.
 //!
-//! 1. A table is a record table if it holds a record that the codec recognises, if it is named `conf`,
-//!    or if it is empty and named for the purge mark.
+//! 1. A table is a record table if it holds a record that the codec recognises, or if it is named `conf`.
+//!    An empty table that is named for the purge mark may count too ([`File::record_tables`]).
 //! 2. If no table has a term, a table with a row that looks like a vote counts too, and so does a
 //!    damaged table.
 //! 3. Tables whose names differ only in the group are combined into one pattern.
@@ -238,17 +238,20 @@ impl<'f> File<'f> {
             // The name of a table is not enough evidence to add an unnamed group to the named groups.
             let has_group =
                 pattern.is_some() || records.key.contains_group() || logs.bare.is_some();
-            // Such a table stays empty until the first purge.
+            // The table for the purge mark stays empty until the first purge. Only its name identifies
+            // it, so another table must have the term.
             let awaits_mark = table.definition.rows == 0
                 && codec != ValueCodec::RaftLog
-                && Words::of(table.name.as_bytes()).names_purge_mark();
+                && Words::of(table.name.as_bytes()).names_purge_mark()
+                && has_group
+                && !lacks_vote;
             let has_record = contents.has_record
                 || contents.has_conf_state
                 || lacks_vote && contents.may_have_vote;
             // With the raw codec, only the name of a key suggests a record.
             let holds_record = has_record && (has_group || codec != ValueCodec::Raw);
             // The default schema calls its record table `conf`.
-            if table.name == "conf" || holds_record || awaits_mark && has_group && !lacks_vote {
+            if table.name == "conf" || holds_record || awaits_mark {
                 chosen.push((*table, records, contents.has_term, pattern));
             }
         }

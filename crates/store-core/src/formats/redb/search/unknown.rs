@@ -1,11 +1,13 @@
 //! Distinguishes an encoding that raftlog does not know from damage.
 //!
-//! A page with the right checksum holds what the program wrote. A single row that does not decode
-//! among rows that decode is the program's mistake, and is reported as damage. Anything more regular is
-//! its encoding: another way to write large numbers, compression, or a new version. The codec search
-//! refuses such a log as a whole and leaves it to the layout search, so that no repair drops the rows
-//! that raftlog cannot read. It also refuses a log whose vote or other record is in another encoding
-//! than its entries, or has node ids of another type.
+//! A page with the right checksum holds what the program wrote. A few scattered rows that do not decode
+//! are the program's mistakes, and are reported as damage. Many such rows, or a run of them at the end
+//! of the log, indicate its encoding: another way to write large numbers, compression, or a new version.
+//! [`refuse_partly_unknown`] has the limits, and the cases in which the last row alone is enough.
+//!
+//! The codec search refuses such a log as a whole and leaves it to the layout search, so that no repair
+//! drops the rows that raftlog cannot read. It also refuses a log whose vote or other record is in another
+//! encoding than its entries, or has node ids of another type.
 
 use super::sample::visit_end;
 use crate::api::StoreError;

@@ -270,7 +270,7 @@ impl RedbSink {
         let target = TargetSchema { schema: self.schema, path: self.partial.target().path() };
         if let Some(description) = target.description(state) {
             let writer =
-                described::Writer::begin((group, state), &description, &mut self.transaction);
+                described::Writer::begin(group, state, &description, &mut self.transaction);
             let mut writer = writer.map_err(|what| target.not_in_layout(what))?;
             writer.share_table(|table| self.shared.contains(table));
             return Ok(CurrentLog::Described(writer));

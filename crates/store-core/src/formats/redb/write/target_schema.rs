@@ -47,7 +47,7 @@ pub(crate) fn refuse_group(
         }
     };
     if let Some(description) = target.description(state) {
-        let writer = Writer::begin((group, state), &description, &mut Transaction::default());
+        let writer = Writer::begin(group, state, &description, &mut Transaction::default());
         return writer.map(drop).map_err(|what| target.not_in_layout(what));
     }
     let layout = target.layout(group, state)?;
@@ -162,7 +162,7 @@ impl TargetSchema<'_> {
     ) -> Result<Vec<StoredRow>, StoreError> {
         let mut transaction = Transaction::default();
         if let Some(description) = self.description(state) {
-            Writer::begin((group, state), &description, &mut transaction)
+            Writer::begin(group, state, &description, &mut transaction)
                 .map_err(|what| self.not_in_layout(what))?;
         } else {
             let layout = self.layout(group, state)?;

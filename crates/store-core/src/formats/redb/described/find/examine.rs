@@ -98,7 +98,7 @@ struct Trial<'t> {
     /// The codec that the user has named.
     given: Option<ValueCodec>,
     groups: &'t [SampledGroup<'t>],
-    /// The first of `groups`. Only its current term is compared with the terms of the entries.
+    /// The first of `groups`. Only its current term helps to locate the term of an entry.
     first: &'t SampledGroup<'t>,
     entries: Rows<'t>,
 }
@@ -165,7 +165,8 @@ impl Trial<'_> {
         !self.entries.groups.is_empty()
     }
 
-    /// The named codecs that decode every sampled entry. A given codec is the only one that is tried.
+    /// The codecs of openraft, hashicorp/raft and protobuf that decode every sampled entry. If the user has
+    /// named a codec, only that codec is tried.
     fn fitting_codecs(&self) -> Vec<ValueCodec> {
         let mut codecs = ValueCodec::IN_REDB.to_vec();
         codecs.retain(|&codec| {
@@ -232,7 +233,8 @@ impl Trial<'_> {
     }
 
     /// Whether a `codec` that fits the entries is the application's. If other data may fit that codec
-    /// too, it must also decode the current term that was found in the first group.
+    /// too, it must also decode the current term that was found in the first group, unless the user has
+    /// named it. Without entries, every codec must decode that term.
     fn is_confirmed(&self, codec: ValueCodec, votes: &Votes) -> bool {
         if self.has_entries() && (self.given.is_some() || !codec.may_match_by_chance()) {
             return true;

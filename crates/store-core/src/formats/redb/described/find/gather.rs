@@ -55,7 +55,8 @@ pub struct RecordRow<'t> {
     pub is_cut: bool,
     /// The kind of record that `name` refers to.
     pub topic: Option<Topic>,
-    /// The key as text, or the name of the table if that says more. Empty for a number as key.
+    /// The key as text, or the name of the table if that says more. Empty for a number as key, unless the
+    /// table names the record.
     pub name: String,
     /// Whether the table has a name for Raft's state.
     pub is_in_record_table: bool,

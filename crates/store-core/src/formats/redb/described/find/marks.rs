@@ -9,7 +9,7 @@
 //! 3. Otherwise a record that follows an end of the log gets an unknown field ([`unconfirmed`]), so that a
 //!    rollback does not restore a stale value.
 //!
-//! A value without a topic counts only if it equals an end of the log.
+//! A value without a topic counts only if it is an end of the log, or the index just before or after the log.
 
 mod named;
 mod positional;
@@ -151,7 +151,7 @@ impl Log<'_> {
             _ => return None,
         };
         let fields = id.fields(roles);
-        // Only the record of the last entry may lack an index.
+        // Of the records that get this far, only that of the last entry may lack an index.
         (!fields.is_empty() && (index.is_some() || topic == Topic::Last)).then_some(fields)
     }
 

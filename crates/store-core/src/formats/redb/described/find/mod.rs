@@ -217,7 +217,8 @@ fn candidates(
 
 /// Whether the name and the size of a table show that it holds a single record, such as a vote, a
 /// commit index or a purge mark. With an unmistakable name, it may hold that record for any number of
-/// groups. Both searches skip such a table when they look through all tables for the log.
+/// groups. Both searches skip such a table when they look through all tables for the log, except for
+/// the codec search with a codec that the user has named.
 pub fn is_one_record(table: &Table) -> bool {
     let words = Words::of(table.name.as_bytes());
     let is_record =

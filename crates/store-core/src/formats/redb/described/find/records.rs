@@ -2,9 +2,10 @@
 //!
 //! 1. A row that holds the current term or the vote gets the fields that `vote` has found.
 //! 2. A row gets the fields that `marks` finds, as far as its place and its name allow ([`Relevance`]).
-//! 3. If several groups show the same field, the first wins, unless a later group shows more of its form.
+//! 3. If several groups show the same field, the group with the longest term record wins, unless another
+//!    group shows more of its form.
 //! 4. The other rows of a small table with such records are listed without fields.
-//! 5. An empty table that is named for the purge mark gets a placeholder.
+//! 5. If the log has no groups and no purge mark, an empty table that is named for one gets a placeholder.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -240,7 +241,8 @@ fn listed(mut records: BTreeMap<Place, Record>, groups: &[SampledGroup<'_>]) -> 
     listed
 }
 
-/// Adds a placeholder for the purge mark, if the layout has none and an empty table is named for it.
+/// Adds a placeholder for the purge mark, if an empty table is named for it, and the log has neither a
+/// purge mark nor groups.
 pub fn add_future_mark(layout: &mut LogLayout, tables: &[Table], candidate: &Candidate) {
     if layout.has(Role::Purged) || candidate.has_groups() || layout.records.len() >= RECORDS_MAX {
         return;

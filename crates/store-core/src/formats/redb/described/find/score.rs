@@ -103,7 +103,8 @@ impl Scored {
     }
 
     /// Whether the user has to choose between this candidate and `other`, whose score is no higher. That
-    /// is the case if `other` is in another table, and has the same score or a better name.
+    /// is the case if `other` is in another table, and has the same score or a better name. A name is
+    /// better if only that name says "log", and it also says "Raft" or the two have the same bounds.
     pub fn is_rivalled_by(&self, other: &Scored) -> bool {
         let has_better_name = other.signs.says_log
             && !self.signs.says_log

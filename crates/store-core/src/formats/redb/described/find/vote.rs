@@ -2,13 +2,13 @@
 //!
 //! 1. The current term is in the likeliest row that is named for a term or a vote. If there is no such
 //!    row, or only rows that may be application data, rows without a meaningful name among Raft's state
-//!    are tried too ([`current_term`]).
-//! 2. If that row has no vote, the vote is in another row that is named for it. Failing that, it is
-//!    guessed to be the only row beside the term whose name means nothing.
+//!    are preferred ([`current_term`]).
+//! 2. If that row has no vote, the vote is in another row that is named for it. If no group has such a
+//!    row, it is guessed to be the only row beside the term whose name means nothing.
 //!
 //! A row is read by the names of its fields (`named`), as a single value, or by the order of its values
-//! (`shaped`). Named fields and typed values need no further proof. Other bytes are certain if they have
-//! one of the shapes that Raft libraries write, and no second reading. Everything else is a guess.
+//! (`shaped`). A reading is certain if exact field names, a single value or a distinctive shape leave no
+//! second reading. Everything else is a guess.
 
 mod named;
 mod shaped;

@@ -1,7 +1,8 @@
 //! Chooses the layout of a rollback.
 //!
-//! - A layout that the user gives replaces the recorded one, unless it reads a term or a vote that the
-//!   old file has ruled out.
+//! - A layout that the user gives always replaces the recorded one. If it reads a term or a vote that the
+//!   old file has ruled out ([`Returning::contradiction`]), the caller refuses the rollback. The caller
+//!   does not check this for the group of an adapter, or for a comparison.
 //! - Otherwise the first variant of the recorded layout that fits the newest entries is used.
 
 use super::entries::read_back;

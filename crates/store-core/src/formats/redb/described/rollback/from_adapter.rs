@@ -1,12 +1,13 @@
 //! Moves the keys of an adapter to the records of a layout.
 //!
 //! 1. A key that is none of the adapter's own records only gets its name in the layout.
-//! 2. An own record replaces the corresponding row, if the two have the same name or agree in their
-//!    encoding. Protobuf of raft-rs must always agree. If the layout has no such row, it gets a record
-//!    under the adapter's key, unless that key is only assumed.
-//! 3. An own record without a row is dropped if the state has its numbers too, because `update` writes
-//!    those. A ConfState or a snapshot of raft-rs becomes an obstacle, unless the operator has declared
-//!    its key unrelated. Other members and snapshots keep their key.
+//! 2. An own record replaces the corresponding row, if the two agree in their encoding, or have the same
+//!    name and the adapter's key is not only assumed. For a ConfState or a snapshot in the protobuf of
+//!    raft-rs, only the encoding counts. If the layout has no such row, it gets a record under the
+//!    adapter's key, unless that key is only assumed.
+//! 3. A vote, a commit index or a purge mark without a row is dropped: `update` writes its numbers from the
+//!    state, or reports an obstacle. A ConfState or a snapshot of raft-rs becomes an obstacle, unless the
+//!    operator has declared its key unrelated. Other members and snapshots keep their key.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,10 @@
 //! Writes what the FastLog knows into the records of an application.
 //!
-//! 1. If the log and its HardState are as they were at the conversion, no record changes.
+//! 1. If the log and its HardState are as they were at the conversion, normally no record changes
+//!    ([`Update::keeps_original_records`]).
 //! 2. Otherwise four parts are written, in this order: the term and the vote (`vote`), the purge mark,
 //!    the ends of the log, and the commit index. A part that cannot be written becomes an obstacle,
-//!    and does not stop the other parts.
+//!    and does not stop the other parts. If that part is the commit index, the vote loses its grant.
 //! 3. A record that the application has kept up to date itself stays as it is.
 //! 4. A record is only rewritten if nothing suggests that the layout misreads it (`rewrite`).
 
@@ -70,7 +71,8 @@ impl<'u> Update<'u> {
         self.description.records(&self.stable)
     }
 
-    /// An unchanged log gets its original records back, whatever raftlog could write.
+    /// An unchanged log gets its original records back, whatever raftlog could write. The exceptions are a
+    /// given layout with other records, and an adapter's vote that has no row.
     pub(super) fn keeps_original_records(&self) -> bool {
         let Some((first, last)) = self.note.left_with else { return false };
         let is_emptied = self.state.bounds.is_none() && first <= last;

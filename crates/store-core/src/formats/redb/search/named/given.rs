@@ -1,5 +1,9 @@
 //! The codec search with options that name a schema, a codec or tables. What the options leave out
-//! follows from the contents. A wrong option gives an error, and not an empty or a damaged log.
+//! follows from the contents.
+//!
+//! So that a wrong option does not look like an empty or a damaged log, this search fails if the log table
+//! is absent ([`File::with_log_types`]), or has rows but no entries ([`File::refuse_rows_without_entries`]).
+//! The layout search may still find the log afterwards.
 
 use super::Decoded;
 use crate::api::{Names, RedbSchema, StoreError};
@@ -50,7 +54,7 @@ impl<'f> File<'f> {
     }
 
     /// Fails if the log tables have rows, but no sampled row is an entry. A wrong option is then more
-    /// likely than a damaged file.
+    /// likely than a damaged file. Empty tables pass, and the raw codec is not checked.
     fn refuse_rows_without_entries(&self, assigned: &AssignedTables) -> Result<(), StoreError> {
         let schema = assigned.schema;
         if schema.codec == ValueCodec::Raw {

@@ -1,10 +1,11 @@
 //! Chooses the term among its candidates, and decides whether that choice is proven.
 //!
-//! 1. Drop the candidates above the current term, unless that leaves no convincing candidate.
+//! 1. Drop the candidates above the current term, unless that leaves no convincing candidate. A candidate
+//!    that is named as a term, or that the codec decodes as the term, always stays.
 //! 2. Narrow the rest by the first evidence that applies: a named codec, the name of the field, or its
 //!    place at the start of a redb tuple.
 //! 3. Take the candidate that clearly rises most often.
-//! 4. The choice is a guess unless [`Choice::is_proven`].
+//! 4. The choice is a guess unless the codec or the rows ([`Choice::is_proven`]) prove it.
 //!
 //! The fields of the index and the leader follow from the field of the term.
 

@@ -85,6 +85,7 @@ pub fn unread_by(
         let is_read = logs.contains(&row.table.name) || log.owns(row.table) && reads(codec, row);
         !is_read
     });
+    // The row for a future purge mark may still be blank, so check this before blank rows are removed.
     gaps.misses_future_purge_mark = awaits_mark
         && (unread.iter().any(|row| row.purge_mark() == Some(false))
             || empty_purge_tables(tables).any(|table| !log.owns(table)));

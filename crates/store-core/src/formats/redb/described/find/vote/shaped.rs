@@ -116,7 +116,8 @@ impl Shaped {
             let needs_proof = role == Role::Commit && !is_of_library;
             // The application's own message need not have that field at all.
             let is_left_out = parse.family == Family::Protobuf && third.counter() == Some(0);
-            if !needs_proof || !is_left_out && !may_be_counter(third, context) {
+            let is_proven = !is_left_out && !may_be_counter(third, context);
+            if !needs_proof || is_proven {
                 claim = claim.with(role, &third.field);
             } else if !is_left_out {
                 claim = claim.with(role, &Field::unknown());
@@ -225,7 +226,7 @@ impl Shaped {
         let is_swapped =
             self.shape == Shape::WithCommit && other.claim.term.map(u128::from) == Some(self.id());
         let is_plausible_swap =
-            is_swapped && other.claim.term <= context.term_near.map(|near| near + 2);
+            is_swapped && other.claim.term <= context.term_near.map(|near| near.saturating_add(2));
         let has_unlikely_order = other.shape == Shape::Reordered
             && self.is_distinctive()
             && !is_plausible_swap
