@@ -9,10 +9,11 @@
 //! 2. The actions are expanded into the single paths that are replaced (`plan`).
 //! 3. The new files are written, compared and synced on the file system of their destination
 //!    (`stage`, `work_dirs`), with the owner and mode that the node's users need (`access`,
-//!    `recorded_modes`). So far, no file of the node has changed.
+//!    `recorded_modes`). So far, the node may have gained empty directories, but no file has changed.
 //! 4. The journal is made durable. It lists every swap, and is enough to finish or to undo them.
-//! 5. The swaps are made (`switch`). If more than one path changes, barriers are put in place first
-//!    and removed last (`barrier`). If a swap fails, the earlier swaps are undone.
+//! 5. The swaps are made (`switch`). If more than one path changes, or the old log goes to another
+//!    disk (`keep_in`), barriers are put in place first and removed last (`barrier`). If a swap fails,
+//!    the earlier swaps are undone.
 //! 6. The journal is renamed to record that the change is applied.
 //!
 //! The old files are kept until the operator removes them (`discard`). An interrupted change can be
@@ -133,7 +134,8 @@ pub struct Change {
     pub(crate) unread_directory: Option<PathBuf>,
     /// Whether `unread_directory` has files, which may be newer than the files that replace them.
     pub(crate) replaces_unread_data: bool,
-    /// The groups without entries whose marker the operator has given up. That consent covers no other group.
+    /// The groups without entries whose marker the operator has given up. Only that marker shows how far
+    /// such a group has come. The consent covers no other group.
     pub(crate) groups_that_lose_position: Vec<crate::model::GroupId>,
     /// Whether a restore replaces a file besides the log.
     pub(crate) replaces_other_file: bool,
@@ -231,9 +233,12 @@ impl Change {
 
     /// Whether the node may afterwards lack entries that it once had, even if its present files lose none.
     fn may_go_back(&self) -> bool {
-        self.losses.entries
-            || !self.conditions.is_empty()
-            || matches!(self.lineage, Lineage::Backup { .. })
+        self.losses.entries || !self.conditions.is_empty() || self.is_backup()
+    }
+
+    /// Whether the new files are from a backup.
+    pub(crate) fn is_backup(&self) -> bool {
+        matches!(self.lineage, Lineage::Backup { .. })
     }
 
     /// Where the new files come from.

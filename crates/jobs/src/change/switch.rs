@@ -3,7 +3,8 @@
 //! 1. Going forwards, the handovers come first. Going backwards, they come last.
 //! 2. The barriers are put in place one by one, then all other paths are swapped in one batch, and then
 //!    the barriers are removed one by one. Each batch is durable before the next begins.
-//! 3. Within a batch, all old files are moved out before any new file is moved in.
+//! 3. Within a batch, every old file first gets its outgoing name, and then the new files are moved
+//!    in. An exchange (rule 4) does both at once.
 //! 4. The name of a regular file that another file replaces is never free, because a server would then
 //!    start empty. A file and a directory are exchanged in one step, if the file system can do that.
 //!

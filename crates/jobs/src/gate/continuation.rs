@@ -10,7 +10,8 @@
 //!   (`require_snapshots`).
 //!
 //! A group that the application has removed need not be continued (`removals`). An old log that cannot
-//! be read, or whose last index cannot be trusted, is not compared.
+//! be read, or whose last index cannot be trusted, is not compared. If such a log was given up, the
+//! earlier changes are not checked either.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -77,6 +78,8 @@ impl Gate<'_> {
             if let Some(given_up) = given_up {
                 later = given_up;
                 later_fs = self.fs;
+                // If nothing can be compared with that log, the check ends, so that the operator is not
+                // asked again for a loss that was already accepted.
                 if !later.furthest().is_some_and(|log| has_reliable_extent(&log.node)) {
                     break;
                 }

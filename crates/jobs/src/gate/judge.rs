@@ -52,8 +52,10 @@ impl Gate<'_> {
         let before = if let Some(log) = &change.current_log {
             self.read_alone(log, observer)?
         } else {
-            let open = &ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
-            Gate { open, ..*self }.logs_at_risk(node, checked, change, &preview, observer)?
+            let with_given_layout =
+                ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
+            let before_change = Gate { open: &with_given_layout, ..*self };
+            before_change.logs_at_risk(node, checked, change, &preview, observer)?
         };
         judged.logs_at_risk.clone_from(&before.paths);
         let layouts_of_node =
@@ -62,10 +64,12 @@ impl Gate<'_> {
             ConfirmedLayout::choose(change.redb_layout.clone().into_iter().chain(layouts_of_node));
 
         // Verify the node as it would be.
-        let open = &ConfirmedLayout::added_to(judged.change.redb_layout.as_ref(), self.open);
-        let in_preview = Gate { fs: &preview.fs, open, ..*self };
+        let with_chosen_layout =
+            ConfirmedLayout::added_to(judged.change.redb_layout.as_ref(), self.open);
+        let in_preview = Gate { fs: &preview.fs, open: &with_chosen_layout, ..*self };
+        let preview_fs = preview.fs.as_ref();
         let new_log = change.new_log_path();
-        let path = node.subject(preview.fs.as_ref(), self.path, new_log);
+        let path = node.subject(preview_fs, self.path, new_log);
         let report = in_preview.verify(&path, new_log, observer)?;
 
         // Some servers are recognised only by their entries, so the format is checked again.
@@ -73,22 +77,25 @@ impl Gate<'_> {
         start::refuse_new_format(server, change)?;
         let is_as_backed_up = start::is_as_backed_up(change, &report);
         if !is_as_backed_up {
-            let now = Gate { path: change.current_log.as_deref().unwrap_or(self.path), ..*self };
-            now.refuse_unless_it_starts(node, change.goal, &report, observer)?;
+            let at_current_log =
+                Gate { path: change.current_log.as_deref().unwrap_or(self.path), ..*self };
+            at_current_log.refuse_unless_it_starts(node, change.goal, &report, observer)?;
         }
 
-        judged.foreseen = start::foreseen(preview.fs.as_ref(), &report);
+        judged.foreseen = start::foreseen(preview_fs, &report);
         // After the change, the node is read with the journal's layout, on which the layout search may
         // improve. Only the findings that remain then are foreseen.
         if !judged.foreseen.is_empty()
             && let Some(layout) = judged.change.redb_layout.clone()
             && layout.is_binding
         {
-            let open = &ConfirmedLayout::added_to(Some(&layout.not_binding()), self.open);
-            let later = Gate { open, ..in_preview }.verify(&path, new_log, observer)?;
-            judged.foreseen = start::foreseen(preview.fs.as_ref(), &later);
+            let with_journal_layout =
+                ConfirmedLayout::added_to(Some(&layout.not_binding()), self.open);
+            let after_change = Gate { open: &with_journal_layout, ..in_preview };
+            let later = after_change.verify(&path, new_log, observer)?;
+            judged.foreseen = start::foreseen(preview_fs, &later);
         }
-        judged.record_result(preview.fs.as_ref(), &report);
+        judged.record_result(preview_fs, &report);
 
         // Find the losses.
         if change.lineage == Lineage::Derived {
@@ -102,7 +109,7 @@ impl Gate<'_> {
         judged.forgone.is_uncertain |= is_as_backed_up && is_node_intact && !before.read.is_empty();
         let conditions = procedures::for_older_files(node, &before, after.furthest(), &judged);
         judged.change.conditions.extend(conditions);
-        if is_backup(change) && is_node_intact {
+        if change.is_backup() && is_node_intact {
             judged.converts_back = judged.format_to_convert_back(self.fs.as_ref(), &before);
         }
         Ok(judged.conclude(server))
@@ -191,7 +198,8 @@ impl Judged {
         if change.lineage == Lineage::Earlier && report.findings.errors() > 0 {
             change.conditions.push(procedures::STILL_DAMAGED.to_owned());
         }
-        // The journal keeps these three, for a later revert or deletion of the old files.
+        // The journal keeps these for a later revert or deletion of the old files. It keeps `ends` only
+        // if `Change::may_go_back`.
         change.position = report.node.as_ref().map(|after| position::digest([after]));
         change.fastlog_id = report.description().and_then(|log| removals::fastlog_id(preview, log));
         change.ends = report.node.as_ref().map(position::ends).unwrap_or_default();
@@ -204,12 +212,9 @@ impl Judged {
         self.forgone.other_files.clone_from(&change.other_files);
         change.losses = change.losses.and(self.forgone.losses());
         // An empty disk loses nothing to a backup, but the clients may have seen later writes.
-        let losses = if is_backup(change) { Losses::ALL } else { change.losses };
+        // `Losses::ALL` only selects the advice here, and needs no consent.
+        let losses = if change.is_backup() { Losses::ALL } else { change.losses };
         procedures::end_with_step_of(server, losses, &mut change.conditions);
         self
     }
-}
-
-pub(super) fn is_backup(change: &Change) -> bool {
-    matches!(change.lineage, Lineage::Backup { .. })
 }

@@ -3,9 +3,12 @@
 //! The lineage of the new files decides how they are compared with the node:
 //!
 //! - `Forgone::by_extent` is for derived files, whose contents the job has already compared. It checks
-//!   only that no group ends at an earlier index or has a lower term.
+//!   only that no group ends at an earlier index, or has a lower term that could lead to a second vote
+//!   (`loses_term`).
 //! - `Gate::by_contents` is for all other files. It compares the entries, the snapshots, the state file,
 //!   the votes and the identity. Whatever the new files are not proven to contain counts as lost.
+//! - `Forgone::by_revision` takes over from it for foreign files without commands, which found a new
+//!   cluster. It checks the revision and the unapplied entries, but neither the vote nor the identity.
 //!
 //! A comparison is *uncertain* if it cannot rule out a loss, for example because the node is damaged.
 //! The operator must then allow the loss of both entries and the vote.

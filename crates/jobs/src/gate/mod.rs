@@ -13,12 +13,15 @@
 //! 2. If the goal is `Starts`, the server must be able to read the format of the new log
 //!    (`Unreadable`).
 //! 3. The server must be able to start on the preview (`NoStart`). The goal `Any` skips this rule, and
-//!    `NoNewError` tolerates the errors that the node already has. `start` lists two more exceptions.
+//!    `NoNewError` tolerates the kinds of error that already keep the node from starting. `start` lists
+//!    all exceptions.
 //! 4. The operator must have allowed every loss (`Consent`), whether the change declares it or the gate
 //!    finds it. Each of the four losses is allowed separately:
 //!    - `entries` and `vote`: the node has entries, writes in its state file, a term or a vote that the
-//!      preview lacks. If that cannot be ruled out, both count as lost (`loss`).
-//!    - `identity`: the new files are those of another member or cluster (`identity`, `overlap`).
+//!      preview lacks. If that cannot be ruled out, both count as lost (`loss`). Giving up the marker
+//!      of a group without entries also allows the loss of that group's entries (`Gate::pass`).
+//!    - `identity`: the new files are those of another member or cluster (`identity`, `overlap`). The
+//!      gate checks this only for backups and other foreign files.
 //!    - `other_files`: the change takes files outside the node that may belong to another program
 //!      (`other_files`).
 //!
@@ -27,8 +30,8 @@
 //!
 //! A dry run passes the gate twice: with its plan, and then with a result that the real job has written
 //! to memory (`Gate::rehearse`), unless that result is too large. A plan whose new files do not exist
-//! has no preview. Rule 3 then refuses only a conversion that would keep the node's errors, and the
-//! logs are not compared.
+//! has no preview. The logs are then not compared, and rule 3 refuses only a conversion that would cure
+//! none of the node's errors (`refuse_hopeless_conversion`).
 //!
 //! # Old files
 //!
@@ -231,7 +234,7 @@ impl Gate<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(Changed, Forgone), Error> {
         let mut allowed = self.allowed;
-        // The operator has already given up the position of these groups, but of no other group.
+        // The operator has already given up the markers that show how far these groups have come.
         allowed.entries |=
             judged.forgone.has_only_entries_of(&judged.change.groups_that_lose_position);
         if judged.change.losses.beyond(allowed) != Losses::NONE {

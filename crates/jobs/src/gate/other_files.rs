@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::judge::is_backup;
 use super::{Error, Gate, Judged};
 use crate::change::{Change, Node, Preview};
 use crate::event::Observer;
@@ -26,7 +25,7 @@ impl Gate<'_> {
     ) -> Result<(), Error> {
         let mut change = judged.change.clone();
         // A restore has listed them already, because it can leave some of them alone.
-        if is_backup(&change) {
+        if change.is_backup() {
             return Ok(());
         }
         if self.dry_run {

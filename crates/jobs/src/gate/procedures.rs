@@ -1,6 +1,5 @@
 //! What the operator must observe after a change, whichever command has made it.
 
-use super::judge::is_backup;
 use super::{Judged, position};
 use crate::change::{Lineage, Node};
 use crate::model::change::Losses;
@@ -36,7 +35,7 @@ pub(super) fn for_older_files(
     judged: &Judged,
 ) -> Vec<String> {
     let Judged { change, forgone, .. } = judged;
-    let is_backup = is_backup(change);
+    let is_backup = change.is_backup();
     let is_lossy_revert = change.lineage == Lineage::Earlier && forgone.losses() != Losses::NONE;
     if !is_backup && !is_lossy_revert {
         return Vec::new();

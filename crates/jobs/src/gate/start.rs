@@ -5,12 +5,12 @@
 //!
 //! 1. It is a backup whose errors may come only from how raftlog interprets it (`is_as_backed_up`).
 //! 2. The goal is `Any`.
-//! 3. The goal is `NoNewError`, and the node is no worse than before (`adds_no_error`).
+//! 3. The goal is `NoNewError`, the node cannot start now either, and the result has no new kind of
+//!    error. `adds_no_error` has the details.
 //! 4. The goal is `Starts`, the result has no error, and the node already has the same obstacle.
 
 use std::path::Path;
 
-use super::judge::is_backup;
 use super::{Error, Gate};
 use crate::change::{Change, Goal, Node};
 use crate::event::Observer;
@@ -45,7 +45,7 @@ pub(super) fn refuse_new_format(server: Option<Owner>, change: &Change) -> Resul
 /// interprets an application's rows. The application has run on the files of its backup, however
 /// raftlog reads them.
 pub(super) fn is_as_backed_up(change: &Change, report: &Report) -> bool {
-    is_backup(change)
+    change.is_backup()
         && report.problem.is_none()
         && report
             .node
@@ -124,6 +124,7 @@ impl Gate<'_> {
 
 /// If the report has no definite answer, any error counts as preventing the start.
 fn prevents_start(report: &Report) -> bool {
+    // `starts` says whether the server starts at all, and `answer` whether it also has all its data.
     match &report.start {
         Some(start) if start.starts == Answer::Yes => false,
         Some(start) if start.answer == Answer::No => true,
@@ -131,7 +132,8 @@ fn prevents_start(report: &Report) -> bool {
     }
 }
 
-/// Whether the server could not start `before` either, and has no new error `after` the change.
+/// Whether the server could not start `before` either, and has no new kind of error `after` the change
+/// (`is_known_from`). Any result passes if the check `before` has ended early.
 fn adds_no_error(before: &Report, after: &Report) -> bool {
     // A check that has ended early does not show all errors, so no error can be called new.
     if before.problem.is_some() {

@@ -7,6 +7,8 @@
 //!    change builds on the reverted change. The server need not start on its result, but the operator
 //!    must allow its losses. Nothing in the log counts as lost if the node is intact, the server has
 //!    only opened its log, and the old files are as the change has left them.
+//! 4. If the node is intact, but the reversal gives it errors, any loss is possible. This applies if the
+//!    old files have changed, or are those of a conversion, whose source had no errors.
 
 use std::path::PathBuf;
 

@@ -89,21 +89,25 @@ impl Search<'_> {
         if !is_chosen {
             recorded = recorded.or_else(|| namesake(fastlog));
         }
+        // Only a recorded file that exists can contradict the operator's choice.
         if let Some(recorded) = recorded
             && fs.metadata(&recorded).is_ok()
         {
             files.retain(|path| is_same_place(fs, path, &recorded));
-        } else if is_chosen {
-            // Nothing contradicts the operator's choice.
-        } else if has_record {
-            return None;
-        } else if self.conversion.other_tables_to.is_none() {
-            // An earlier release has recorded only where the old log ended.
-            let log = FastLogStore::open_watched(self.fs, fastlog, true, &mut unwatched).ok()?;
-            files.retain(|path| matches!(OldState::open(self.fs, path, &log), Ok(Some(_))));
-        } else {
-            // The operator says that a file has the state machine. A second log may be another shard's.
-            files.retain(|path| !self.is_named(path));
+        } else if !is_chosen {
+            if has_record {
+                return None;
+            }
+            if self.conversion.other_tables_to.is_none() {
+                // An earlier release has recorded only where the old log ended.
+                let log =
+                    FastLogStore::open_watched(self.fs, fastlog, true, &mut unwatched).ok()?;
+                files.retain(|path| matches!(OldState::open(self.fs, path, &log), Ok(Some(_))));
+            } else {
+                // The operator says that a file has the state machine. A second log may be another
+                // shard's.
+                files.retain(|path| !self.is_named(path));
+            }
         }
         let [old_log] = <[PathBuf; 1]>::try_from(files).ok()?;
         let is_meant = self.is_named(&old_log) || self.is_named(fastlog);

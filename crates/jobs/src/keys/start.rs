@@ -8,7 +8,8 @@
 //! 3. The exact state, despite its uncertain keys.
 //! 4. The newest earlier state, however doubtful it is, or else the empty state.
 //!
-//! In the last two cases, a later state supplies the uncertain keys that have not changed since.
+//! If a gap remains in the last two cases, and the server records when each key has changed, a later
+//! state supplies the uncertain keys that have not changed since.
 
 use std::cmp::Reverse;
 use std::ops::ControlFlow;

@@ -1,6 +1,6 @@
 //! Decides which holes matter. A hole costs nothing if a snapshot covers it. Any other hole before
 //! the last entry is fatal: a leader sends only the entries after the end of a log, so it never
-//! fills such a hole.
+//! fills such a hole. In raft-engine no hole is fatal, because a single region can be replaced.
 
 use crate::model::{GroupId, LogIndex};
 use crate::repair::{Job, Repair};

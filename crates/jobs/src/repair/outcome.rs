@@ -37,6 +37,8 @@ pub struct Repair {
     /// Whether entries after the last one may have been lost.
     pub open_end: bool,
     /// Whether the source's newest snapshot covers everything that is missing.
+    // It also requires the newest term and vote, no lost file, and an end that is not open. A sole
+    // voter's state file can set it regardless (`Request::covered_by_state_file`).
     pub covered_by_snapshot: bool,
     /// Whether the node must rejoin its cluster with an empty directory, because its server cannot
     /// use the new store. This happens if a hashicorp/raft log has a hole that no snapshot covers,
@@ -207,7 +209,7 @@ impl Repair {
 
     /// Whether neither an entry nor the state could be saved.
     pub(super) fn has_nothing(&self) -> bool {
-        self.entries == 0 && self.state == "lost"
+        self.entries == 0 && self.state == state_word(StateOrigin::Lost)
     }
 
     /// False if a hole reaches beyond `index`, or if there are too many holes to list them all.

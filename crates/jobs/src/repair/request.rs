@@ -149,6 +149,7 @@ impl<'d> Request<'d> {
     ) -> Result<Repaired, Error> {
         let Request { salvage, snapshots, redb, .. } = *self;
         LogLayout::refuse_guesses_in(redb)?;
+        // `copy` replaces `salvage` and `dry_run` with those of the request on which it is called.
         let job = Job { salvage, snapshots, target, dry_run: true, redb, fs, clock };
         if let Some(bases) = self.bases
             && !bases.is_empty()
@@ -185,7 +186,8 @@ impl<'d> Request<'d> {
         Request { dry_run: true, ..*self }.copy(job, observer)
     }
 
-    /// Runs `job` on the salvage of this request, and judges the result.
+    /// Runs `job` with the `salvage` and `dry_run` of this request instead of its own, and judges the
+    /// result.
     fn copy(&self, job: &Job<'_>, observer: &mut dyn Observer) -> Result<Repaired, Error> {
         let Request { dry_run, salvage, description, .. } = *self;
         let fs = job.fs.as_ref();

@@ -8,10 +8,11 @@
 //!    lost one, unless it is a sole voter that can accept the doubt.
 //! 3. If no entry is missing, but the term and the vote are lost or outdated, a sole voter restores
 //!    a backup or continues. Any other node must rejoin.
-//! 4. Missing entries that a snapshot covers need nothing. For other missing entries, the node must
-//!    rejoin if the name of a group is lost, or if its server cannot start on the new log.
-//!    Otherwise a sole voter restores a backup or continues. Any other node starts once there is a
-//!    leader, provided that it has its newest vote.
+//! 4. Missing entries need nothing if a snapshot covers them, the term and the vote are the newest,
+//!    and the end of the log is not open (see `Repair::covered_by_snapshot`). For other missing
+//!    entries, the node must rejoin if the name of a group is lost, or if its server cannot start on
+//!    the new log. Otherwise a sole voter restores a backup or continues. Any other node starts once
+//!    there is a leader, provided that it has its newest vote.
 //!
 //! A node with a redb log or a FastLog must also rejoin if its Raft library or its state machine
 //! may not survive the remedy of rule 3 or 4.

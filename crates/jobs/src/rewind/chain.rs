@@ -4,7 +4,8 @@
 //! 1. For each base, newest first: refuse it if it has another history. Otherwise add the entries
 //!    that the chain lacks or has only in damaged form, as far as `history` trusts the base's log.
 //! 2. For each base in the same order: add its states that the chain now reaches. If the base
-//!    shares no entry with the chain, they must pass `state_checks`, and are unproven.
+//!    shares no entry with the chain, or only the entries that every restore writes, they must pass
+//!    `state_checks`, and all but the empty state are unproven.
 //! 3. Remove the entries that the server cannot apply. They count as holes.
 //! 4. Remove the empty states if a log in the chain cannot be replayed from its beginning.
 

@@ -26,13 +26,13 @@
 //!    entry after that, is in the chain. An entry that the server cannot apply counts as missing
 //!    from here on. A *doubtful* entry, which is only suspected of damage, stays
 //!    (`flawed`).
-//! 3. The node's states are *proven*, and so are those of a base that shares an entry with the
-//!    chain, other than the entries that every restore writes. Every other candidate is checked
-//!    against the log (`state_checks`), and by a replay (`proof`). A state that is neither proven
-//!    nor contradicted by these checks is *unproven*. It remains a candidate.
-//! 4. A base that cannot be opened, or that fails rule 2 or 3, makes an operator's rewind fail,
-//!    even if that base is not needed. A repair or a recovery normally continues without it
-//!    (`bases`).
+//! 3. The node's states and the empty state are *proven*. So are the states of a base that shares an
+//!    entry with the chain, other than the entries that every restore writes. Every other candidate
+//!    is checked against the log (`state_checks`), and by a replay (`proof`). A state that is
+//!    neither proven nor contradicted by these checks is *unproven*. It remains a candidate.
+//! 4. A base that cannot be opened, or that is shown to have another history, makes an operator's
+//!    rewind fail, even if that base is not needed. A repair or a recovery normally continues
+//!    without it (`bases`). A base that merely cannot be joined or proven is not an error.
 //! 5. The request gives the rewind point, and so the last entry to keep (`plan`, `until`).
 //! 6. A candidate is usable if it ends before the rewind point, and the chain has every entry that
 //!    the server needs from there to the last entry to keep. Among the usable states, the rewind

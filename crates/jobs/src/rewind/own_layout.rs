@@ -61,8 +61,8 @@ pub(super) fn unsaved_keys(
     let database = parent_of(&node.description.store).join(layout.database);
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
     let mut stop = Ok(());
-    // A saved database is used because the node is damaged, so an unreadable entry does not end the
-    // search.
+    // A saved database may be used because the node is damaged, so an unreadable entry does not end
+    // the search.
     let mut earlier =
         chain.entries(after(LogIndex(0), state.index)).flatten().take_while(|entry| {
             stop = meter.entry(entry.payload_bytes().len() as u64, observer);

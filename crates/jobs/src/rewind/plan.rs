@@ -58,8 +58,9 @@ impl<'p> Plan<'p> {
         observer: &mut dyn Observer,
     ) -> Result<Plan<'p>, Error> {
         let Request { is_sole_voter, purpose, .. } = *request;
-        let skipped = request.skipped();
-        let cut = rewind_point(request, chain, observer)?;
+        // A recovery ignores the requested cut.
+        let skipped = if purpose == Purpose::Recovery { None } else { request.skipped() };
+        let cut = rewind_point(request, skipped, chain, observer)?;
         let skipped_request =
             skipped.map(|index| skip::request_at(chain, server, index)).transpose()?;
         let mut last = if skipped.is_some() { chain.node.last() } else { previous(cut) };
@@ -217,6 +218,7 @@ impl<'p> Plan<'p> {
 /// Turns the request into an index, and refuses an index beyond the node's log.
 fn rewind_point(
     request: &Request,
+    skipped: Option<LogIndex>,
     chain: &Chain<'_>,
     observer: &mut dyn Observer,
 ) -> Result<LogIndex, Error> {
@@ -227,7 +229,7 @@ fn rewind_point(
         Cut::Until(time) => until::first_after(chain, time, observer)?,
     };
     // A skipped entry must exist. Any other rewind may keep the whole log.
-    let highest = if request.skipped().is_some() { last } else { next(last) };
+    let highest = if skipped.is_some() { last } else { next(last) };
     if index > highest {
         return Err(Refusal::BeyondLog { index, last }.into());
     }
@@ -241,6 +243,7 @@ fn refuse_doubtful_member(chain: &Chain<'_>, state: &State) -> Result<(), Refusa
     if let Some(entries) = after(node.last(), node.last_known()) {
         return Err(Refusal::NodeAhead(entries));
     }
+    // An unproven state may have other data, so for a member it is the same as no state.
     if !chain.is_proven(state) {
         return Err(Refusal::NoState { index: next(node.last()), earliest: None });
     }

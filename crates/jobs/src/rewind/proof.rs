@@ -1,15 +1,16 @@
 //! Tries to prove by a replay that the state of a base has the node's history.
 //!
-//! This concerns only [`Chain::unproven`]: the states of bases that share no entry with the chain.
-//! For each of them:
+//! This concerns only [`Chain::unproven`]: the states of bases that share no entry with the chain,
+//! or only the entries that every restore writes. For each of them:
 //! 1. A state of another kind of server is refused.
 //! 2. The log is replayed from an earlier proven state to this state. If that decides nothing, it
-//!    is replayed from this state to a later proven state.
+//!    is replayed from this state to a later proven state. A difference in the first replay
+//!    decides nothing if the server does not number its changes.
 //! 3. If the replay gives the same keys, the state is proven, and can itself prove the next state.
 //!    If it gives different keys, the base is refused, unless the server's snapshots may contain
 //!    later writes. In all other cases, the state stays unproven, and remains a candidate.
-//! 4. An unproven state, and even a proven archive, must also pass the weaker check of its last
-//!    write in `state_checks`.
+//! 4. An archive, even a proven one, and an unproven saved store must also pass the weaker check of
+//!    their last write (`check_last_write`).
 
 use std::ops::ControlFlow;
 

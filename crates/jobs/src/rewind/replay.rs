@@ -223,7 +223,8 @@ impl<'r> Replay<'r> {
             meter.entry(entry.payload_bytes().len() as u64, observer)?;
             doubt_missing(chain, IndexRange::new(expected, previous(entry.index)), keys);
             let index = entry.index;
-            // Where the entries of an unproven base end, their effect becomes uncertain.
+            // The entries in `chain.apart` may have another history. Where they end, their effect
+            // becomes uncertain.
             if !chain.apart.iter().any(|link| link.range.contains(index))
                 && expected > range.first()
             {

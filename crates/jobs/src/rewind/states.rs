@@ -34,8 +34,10 @@ impl<'s> Chain<'s> {
             let last_doubtful = self.last_doubtful(last);
             usable.min_by_key(|state| {
                 // The criteria, most important first. `false` sorts before `true`.
-                let replays_doubtful_entry = Some(state.index) < last_doubtful;
-                // A saved file can be tied to this history less firmly than a state with a log.
+                let replays_doubtful_entry =
+                    last_doubtful.is_some_and(|doubtful| state.index < doubtful);
+                // A saved file has no log that ties it to this history, so it ranks lower even if it
+                // is proven.
                 (replays_doubtful_entry, state.is_saved_file(), Reverse(state.index))
             })
         };

@@ -6,12 +6,13 @@
 //!
 //! - The entries are from different leaders, and a later leader may have replaced one of them: the
 //!   index is not known to be committed in both replicas, and no equal entry follows before a break.
-//! - One of the entries is visibly broken.
-//! - One of the entries is less sound than the other, the replicas agree on a later distinctive
-//!   entry, and there are only a few such differences.
+//! - The entries are from the same leader, and one is visibly broken.
+//! - The entries are from the same leader, one is less sound than the other, the replicas agree on
+//!   a later distinctive entry, and there are only a few such differences.
 //!
 //! A base is rejected if it has another cluster id or a conflict with the node. It is also rejected
-//! if it has a conflict with another base that is at least as close to the node.
+//! if it has a conflict with another base that is at least as close to the node, but only up to
+//! the entry `end` (`Table::reject_other_histories`).
 
 use std::cmp::Reverse;
 

@@ -12,7 +12,8 @@
 //!    shares the node's history (`history`).
 //! 4. An entry before the node's last one is taken if Raft's log matching leads to it from a later
 //!    entry (`proof`). Entries after the node's last one have stricter conditions (`tail`).
-//! 5. The term and the vote always remain the node's own.
+//! 5. The term and the vote are never copied from a base, but `repair::term` may raise a lost or
+//!    outdated term.
 //! 6. If the end of the log stays open, the node may still continue with it if it has everything
 //!    that all other voters have (`coverage`).
 //!

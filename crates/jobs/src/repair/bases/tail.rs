@@ -7,8 +7,9 @@
 //!    or a later one. Every entry qualifies for a sole voter, and in the log from which the node's
 //!    was converted. A break never qualifies.
 //! 3. `proof` must lead from the anchor back to the node's last entry.
-//! 4. The log ends before the first entry that follows a hole, that lies beyond the node's known
-//!    end, or whose term is later than the node's, unless that term is lost or can be raised.
+//! 4. The log ends at the first hole after the node's last readable entry, and at the node's known
+//!    end unless that end is open. It also ends before an entry whose term is later than the node's,
+//!    unless the node's term is lost or can be raised.
 //!
 //! If no base passes, the proof begins at the node's own last entry.
 //!

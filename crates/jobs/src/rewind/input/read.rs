@@ -1,10 +1,11 @@
 //! Opens an input, and lists its entries and its states.
 //!
-//! - A saved file is one state. It is refused if it is damaged.
+//! - A saved file is one state. It is refused if it is damaged. A damaged copy of a server's state
+//!   file is not refused, but supplies no sound state.
 //! - A snapshot is sound if none of its files has an error.
 //! - A key-value store is sound if it has no error or warning other than an alarm, and is not
-//!   older than the start of its log. If the log lacks entries that the store has already applied,
-//!   the store is also listed as a saved store, which does not need those entries.
+//!   older than the start of its log. If the log reaches the store's last entry, but has a hole
+//!   before it, the store is also listed as a saved store, which does not need the earlier entries.
 //! - A log that begins at entry 1 also supplies the empty state, unless its server needs a state
 //!   before it can replay the log.
 
