@@ -7,7 +7,8 @@
 //!
 //! 1. A FastLog is compared with a redb log in the form that its rollback would write.
 //! 2. A field is compared only if both formats hold it and both stores know it. The keys of a state
-//!    machine are left out if one of the logs is stored apart from them. The result lists all of these.
+//!    machine are left out if one of the logs is stored apart from them. The result lists these fields,
+//!    and those of the keys whose values differ.
 //! 3. Groups are matched by name, except that a single unnamed log matches a single group of any name.
 //!
 //! [`summary`] lets a file stand for a node on another machine. The recovery of a cluster is planned
@@ -215,8 +216,7 @@ pub fn diff(
         fields.leave_out_terms();
     }
 
-    // All states are read first, because an unknown vote in one group changes the compared fields, and
-    // because the progress needs the number of entries.
+    // All states are read first, because the progress needs the number of entries.
     let groups = match_groups(&mut a, &mut b, options.group.as_ref())?;
     let is_state_in_one_only = state_machine::is_in_one_only(a.store, b.store);
     let mut left_out_keys = BTreeSet::new();
@@ -274,7 +274,8 @@ fn match_groups(
     Ok(groups)
 }
 
-/// Reads the state of `group` in both stores. Removes from `fields` what one of them does not know.
+/// Reads the state of `group` in both stores. If a vote is unknown, clears the values that either
+/// of these two states lacks, and lists their names in `fields` as not comparable.
 fn read_states(
     a: &mut Side<'_>,
     b: &mut Side<'_>,

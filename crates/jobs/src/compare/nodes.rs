@@ -5,8 +5,7 @@
 //!
 //! 1. Read the membership and the state of each node. A node that cannot be read is left out
 //!    (`roster`).
-//! 2. Look for a restore or a recovery that separates the nodes into two histories (`histories`).
-//!    Two such histories are a *fork*, which is a serious conflict and forbids every start.
+//! 2. Look for a separation of the nodes, which forbids every start (`histories`).
 //!    Leave out backups that add nothing, nodes of another cluster, and copies of another node,
 //!    because none of these may count towards a majority (`left_out`).
 //! 3. Add the ids and the members that the operator has given (`given_members`), and drop ids that
@@ -30,8 +29,9 @@
 //!    - `damaged`: any other error, or entries that could not be read.
 //!    - `incomplete`: a node that is left out as unreadable or as part of another cluster. A backup
 //!      that adds nothing, or is from before a restore, is no concern.
-//!    - `no-quorum`: too few voters, unless a copy is left out.
-//!    - `warning`: any other doubt; see [`Standing::Doubtful`]. A finding that is a warning counts too.
+//!    - `no-quorum`: too few voters, unless a copy is left out. A backup that adds nothing does not
+//!      count as a copy here, although its kind is [`LeftOutKind::Copy`].
+//!    - `warning`: any other doubt; see [`Standing::Doubtful`].
 //!    - `ok`: none of these.
 //!
 //! The other modules plan a recovery from the result: `empty_voters`, `no_recovery` and, for an
@@ -44,14 +44,22 @@
 //! - An *application* is a program on openraft or raft-rs. Its cluster is *sharded* if its groups
 //!   have different voters or live on different nodes.
 //! - A conflict is *serious* unless Raft resolves it by itself: see [`ConflictKind`].
+//! - *Diverged* has two meanings, and both are released names. [`ConflictKind::Diverged`] is the
+//!   harmless conflict that Raft resolves. [`ClusterStatus::Diverged`] is the worst verdict, and that
+//!   conflict never causes it.
+//! - A *fork* is a conflict between entries that may both have been committed (`verdict::forks`).
+//! - A *separation* is a restore or a recovery that has divided the nodes into two sides, whose logs
+//!   may have no index in common (`histories`). Like a fork, it is reported as
+//!   [`ConflictKind::Forked`].
 //! - An *objection* is a finding about the nodes taken together. It can also forbid some or all
 //!   nodes to lead.
 //! - A *live* node was copied while its server ran, so the server may have more entries.
 //!
 //! # Reading the logs
 //!
-//! Each node is read twice, in steps 1 and 4. In step 4, all logs are read side by side in index
-//! order, each by its own thread, so memory does not grow with the length of the logs.
+//! Each node is read twice, in steps 1 and 4, and step 2 may read a few of its entries again. In
+//! step 4, all logs are read side by side in index order, each by its own thread, so memory does
+//! not grow with the length of the logs.
 //!
 //! A node with a snapshot, or with a log that begins after index 1, is treated as having all
 //! earlier entries: only committed entries are compacted, and those are the same on every node.
@@ -135,7 +143,7 @@ pub(crate) fn compare_nodes(
     // its copy.
     let absent_groups = roster.settle_ids(members)?;
 
-    let mut comparison = roster.compare(group, histories.fork.as_ref(), observer)?;
+    let mut comparison = roster.compare(group, histories.separation.as_ref(), observer)?;
 
     // Add what steps 1 to 3 have found.
     comparison.superseded_backups = histories.superseded_backups;
@@ -207,7 +215,7 @@ impl ComparedNode<'_> {
 pub struct Outcome {
     /// The state of each node, and the verdict on each group.
     pub cluster: Cluster,
-    /// Damage found in any of the stores.
+    /// Damage found in any of the stores, and the objections to the nodes taken together.
     pub findings: Findings,
     /// Whether a part of a log could not be read. If so, the nodes may differ in that part.
     pub unreadable: bool,
@@ -436,7 +444,7 @@ impl GroupVerdict {
         joint.map_or(self.given >= self.majority, |joint| joint.is_majority_given)
     }
 
-    fn has_serious_conflict(&self) -> bool {
+    pub(super) fn has_serious_conflict(&self) -> bool {
         self.conflict.as_ref().is_some_and(Conflict::is_serious)
     }
 }

@@ -1,8 +1,8 @@
 //! Plans the recovery of a cluster that has permanently lost a majority of its voters: which node
 //! is kept, which members its server starts with, and which entries are lost.
 //!
-//! 1. `choice` refuses nodes that cannot be read, that have two histories, or that can elect a leader as
-//!    they are. Of the others it keeps the node with the most complete log.
+//! 1. `choice` refuses nodes that cannot be read, that have a serious conflict, or that can elect a leader
+//!    as they are. Of the others it keeps the node with the most complete log.
 //! 2. `survivor` finds that node's member id, asks its server how it is restarted, and lists the steps.
 //! 3. `request` applies both to what the operator has asked for.
 
@@ -73,7 +73,7 @@ pub enum Refusal {
         /// What the server will do with the file at its next start.
         told: String,
     },
-    /// The nodes have two histories, or logs that contradict each other.
+    /// The nodes have a serious conflict: their logs are forked, or contradict each other.
     #[error(
         "the nodes hold different entries, and each side may have committed its own. Specify only \
          the nodes whose history you want to keep"

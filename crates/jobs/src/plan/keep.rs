@@ -4,10 +4,14 @@
 //! 2. The candidates are the *survivors*: the nodes with what a salvage or a rebuild can save of them
 //!    (`survivor`). A candidate must have the writes of the newest intact state (`newest_state`).
 //! 3. The most recent log wins, whether it is a survivor's or that of a voter on another machine.
-//! 4. If the server's own steps can recover the cluster from an intact node, and no survivor is better, these
-//!    steps are used.
-//! 5. An intact backup that is more recent than the winner is restored instead.
-//! 6. Without a winner, the newest store is kept. Without a store, only a further backup helps.
+//! 4. If the server has its own steps for a recovery, they are used where possible:
+//!    - No plan, if the node that the comparison chooses is as good as any survivor, and no node is
+//!      [`Condition::Waiting`].
+//!    - Otherwise [`Plan::KeepOnly`] for the ready voters that meet rule 2, unless a survivor has won.
+//! 5. The winner is kept. A voter on another machine can be kept only if it is an application's node.
+//! 6. An intact backup that is more recent than the kept log is restored instead.
+//! 7. If no log is kept, the newest store is. Without a store, [`Plan::NeedsBackup`] applies if a salvage
+//!    was tried for all voters and none is ready. Otherwise there is no plan.
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
@@ -49,12 +53,14 @@ impl Planner<'_> {
         extents: &Extents<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
+        // Rule 1.
         let salvaged = self.with_salvaged_logs(&cluster.members, observer);
         let related = match self.histories(cluster, &salvaged, observer)? {
             Histories::One(related) => related,
             Histories::Several(why) => return Ok(Some(Plan::Choose(why))),
         };
 
+        // Rule 2.
         let store = cluster.newest_store.as_ref();
         let mut survivors = self.survivors(&cluster.members, &salvaged, store, observer)?;
         // Only a rebuild makes a voter of a learner.
@@ -78,13 +84,14 @@ impl Planner<'_> {
             None => true,
         };
 
-        // Of equal survivors, the first wins.
+        // Rule 3. Of equal survivors, the first wins.
         let best = survivors.into_iter().min_by_key(|survivor| Reverse(self.rank(survivor)));
         let best_end = best.as_ref().map(|best| best.extent.end);
         let remote = cluster.remote.iter().filter(|view| end_of(view) > best_end);
         let remote = remote.filter(|view| has_newest(view.path.as_ref()));
         let remote_ahead = remote.max_by_key(|view| end_of(view));
 
+        // Rule 4.
         if cluster.comparison.is_some_and(|found| found.is_recovered_by_steps) {
             let is_intact_node_best = cluster
                 .choice_of_comparison()
@@ -98,12 +105,14 @@ impl Planner<'_> {
                 return Ok(Some(Plan::KeepOnly(ready)));
             }
         }
+
+        // Rule 5.
         let kept = match remote_ahead {
             Some(view) => self.kept_on_other_machine(view, extents),
             None => best.map(Kept::from),
         };
 
-        // A backup from before a restore may have a later term, although it lacks a node's state.
+        // Rule 6. A backup from before a restore may have a later term, although it lacks a node's state.
         let kept_end = kept.as_ref().map(|kept| kept.extent.end);
         let mut newer = related.clone();
         newer.retain(|view| end_of(view) > kept_end && has_newest(view.path.as_ref()));
@@ -114,6 +123,7 @@ impl Planner<'_> {
             Some(kept) => {
                 Some(Plan::Recover(Box::new(Recovery::of(kept, cluster, &related, self))))
             }
+            // Rule 7.
             None => cluster.plan_without_log(),
         })
     }

@@ -5,28 +5,32 @@
 //! or that the operator must first decide something that the comparison reports.
 //!
 //! 1. If a recovery has already prepared a node: [`Plan::Prepared`] or [`Plan::Revert`] (`member`).
-//! 2. If the comparison has found separate histories: [`Plan::Choose`].
+//! 2. If the comparison has found that a restore or a recovery separates the nodes: [`Plan::Choose`].
 //! 3. If the cluster is sound, no node waits for a leader, and no number of voters was stated: no plan.
 //!
 //! Otherwise each node is assessed, with all other nodes and the backups as its bases (`member`). A
-//! sharded cluster continues with rule 7.
+//! sharded cluster is only repaired (rule 7), and otherwise has no plan.
 //!
 //! 4. If the nodes of an application are each intact or empty, and have no majority:
-//!    [`Plan::Recover`] without a change to any node, [`Plan::Choose`], or no plan (`restart`).
+//!    [`Plan::Recover`] without a change to any node, [`Plan::Choose`], or no plan (`restart`). This
+//!    rule is skipped if a backup takes part, a conflict is serious, or there are separate quorums.
 //! 5. If a restore separates the stores and files: [`Plan::Choose`] or [`Plan::LeaveOut`] (`restores`,
 //!    `restore_signs`).
 //! 6. A majority must have the writes of every intact state (`majority`). If it lacks those of a damaged
 //!    node, it does not count as a majority. If it has continued without them: [`Plan::Choose`]. If it
 //!    lacks those of a given file, rule 10 applies at once, unless its recovery would not save them either.
 //! 7. If nodes can be repaired now: [`Plan::Repair`], or no plan for a single node without a backup.
-//! 8. If the nodes may not be one cluster with one history: no plan. Rules 5 and 6 skip such nodes.
+//! 8. If the cluster has a single voter or several groups, a node has steps of its own, or the nodes may
+//!    not belong together: no plan (`Cluster::needs_decision`). Rules 5 and 6 skip these cases.
 //! 9. If a majority can start: [`Plan::Start`], or no plan if no node is damaged.
 //! 10. Otherwise the cluster needs a recovery, which gives up all other data:
 //!     1. If only the summary of a damaged node is here, and may matter: [`Plan::Gather`].
-//!     2. The node or backup that saves the most is kept (`keep`): [`Plan::Recover`],
-//!        [`Plan::KeepOnly`], [`Plan::Restore`], [`Plan::FromStore`] or [`Plan::NeedsBackup`].
-//!     3. [`Plan::NewerFile`] replaces that plan if a given file has more (`newer_file`).
-//!     4. [`Plan::Choose`] replaces it if another history would be given up (`histories`, `states`).
+//!     2. If no node is damaged and no file was given: no plan.
+//!     3. If a node is damaged, the node or backup that saves the most is kept (`keep`):
+//!        [`Plan::Recover`], [`Plan::KeepOnly`], [`Plan::Restore`], [`Plan::FromStore`] or
+//!        [`Plan::NeedsBackup`].
+//!     4. [`Plan::NewerFile`] replaces that plan if a given file has more (`newer_file`).
+//!     5. [`Plan::Choose`] replaces it if another history would be given up (`histories`, `states`).
 //!
 //! Terms:
 //!
@@ -60,7 +64,7 @@ use std::sync::Arc;
 use crate::assess;
 use crate::compare::members_file::MembersFile;
 use crate::compare::nodes::{
-    Compared, Comparison, ConflictKind, LeftOutKind, NodeView, Standing, WhyNotKind,
+    Compared, Comparison, ConflictKind, GroupVerdict, LeftOutKind, NodeView, Standing, WhyNotKind,
 };
 use crate::event::Observer;
 use crate::model::{IndexRange, LogIndex, Term};
@@ -176,11 +180,15 @@ impl Planner<'_> {
         comparison: Option<&mut Comparison>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
-        let without_backups = self.without_backups(comparison.as_deref(), observer)?;
-        let of_voters = match &without_backups {
-            Some(second) => second.as_ref(),
-            None => comparison.as_deref(),
-        };
+        let mut of_voters = comparison.as_deref();
+        let mut without_backups = None;
+        if let Some(first) = of_voters
+            && let [verdict] = first.outcome.cluster.groups.as_slice()
+            && self.are_backups_only_bases(verdict)
+        {
+            without_backups = self.compare_without_backups(verdict, observer)?;
+            of_voters = without_backups.as_ref();
+        }
         for path in &self.nodes {
             if let Some(prepared) = self.prepared(path, of_voters, observer) {
                 return Ok(Some(prepared));
@@ -236,7 +244,7 @@ impl Planner<'_> {
         }
         if has_majority {
             comparison.outcome.findings.extend(unexamined);
-            if let Some(Some(of_voters)) = &without_backups {
+            if let Some(of_voters) = &without_backups {
                 verdict::count_as_voters(comparison, of_voters);
             }
         } else {
@@ -247,22 +255,19 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    /// Compares again without the backups, if every voter was given in another way. A backup is then only a
-    /// base, and must not make a node look like a copy. The outer `None` means that the first comparison
-    /// stands, and the inner `None` that no log can be opened without the backups.
-    fn without_backups(
-        &self,
-        comparison: Option<&Comparison>,
-        observer: &mut dyn Observer,
-    ) -> Result<Option<Option<Comparison>>, StoreError> {
-        let Some([verdict]) = comparison.map(|found| found.outcome.cluster.groups.as_slice())
-        else {
-            return Ok(None);
-        };
+    /// Whether there are backups, although every voter was given in another way.
+    fn are_backups_only_bases(&self, verdict: &GroupVerdict) -> bool {
         let given = (self.nodes.len() + self.summaries.len()) as u64;
-        if self.backups.is_empty() || given < verdict.voters.unwrap_or(2) {
-            return Ok(None);
-        }
+        !self.backups.is_empty() && given >= verdict.voters.unwrap_or(2)
+    }
+
+    /// Compares the group of `verdict` again, because a backup that is only a base must not make a node look
+    /// like a copy. `None` if no log can be opened without the backups.
+    fn compare_without_backups(
+        &self,
+        verdict: &GroupVerdict,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Comparison>, StoreError> {
         let mut subjects = self.subjects.to_vec();
         subjects.retain(|(name, _)| self.backups.iter().all(|backup| backup.path != **name));
         match Comparison::with_wording(
@@ -274,7 +279,7 @@ impl Planner<'_> {
             observer,
         ) {
             Err(error) if error.is_stop() => Err(StoreError::Stopped),
-            compared => Ok(Some(compared.ok())),
+            compared => Ok(compared.ok()),
         }
     }
 
@@ -351,13 +356,13 @@ impl Planner<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Plan>, StoreError> {
         let has_majority = cluster.has_majority();
-        // If committed entries are at risk, the comparison has a start order that saves them. That order
-        // comes before any repair.
-        let has_safe_order =
+        // If committed entries are at risk, the comparison has a remedy that saves them, usually a start
+        // order. That remedy comes before any repair.
+        let is_commit_at_risk =
             has_majority && cluster.comparison.is_some_and(|found| found.lost_commit().is_some());
         let is_due = |member: &mut Member| match member.condition {
-            Condition::Repairable => !has_safe_order,
-            Condition::RepairableForLeader => has_majority && !has_safe_order,
+            Condition::Repairable => !is_commit_at_risk,
+            Condition::RepairableForLeader => has_majority && !is_commit_at_risk,
             _ => false,
         };
         let repairs = Vec::from_iter(cluster.members.extract_if(.., is_due));
@@ -472,7 +477,7 @@ impl Cluster<'_> {
         Some(Plan::Start { first, later: self.members })
     }
 
-    /// Whether the comparison shows that the node at `path` would resume as the leader without an election.
+    /// Whether the comparison shows that the node at `path` may resume as the leader without an election.
     fn is_old_leader(&self, path: &Path) -> bool {
         self.comparison
             .is_some_and(|found| found.old_leaders.iter().any(|leader| *path == **leader))
@@ -532,7 +537,7 @@ impl Cluster<'_> {
         can_elect && !self.are_voters_outdated && self.ready().len() >= self.majority()
     }
 
-    /// Whether the nodes may not be one cluster with one history, or a node has steps of its own.
+    /// Rule 8.
     fn needs_decision(&self) -> bool {
         if self.voters < 2 || !self.paths(Condition::Undecided).is_empty() {
             return true;
@@ -542,13 +547,13 @@ impl Cluster<'_> {
             self.members.iter().any(|member| member.path == **path && member.has_errors())
         };
         // Damage to one of the nodes may explain a conflict, unless the logs have forked.
-        let has_two_histories = comparison.serious_conflict().is_some_and(|conflict| {
+        let has_unexplained_conflict = comparison.serious_conflict().is_some_and(|conflict| {
             conflict.kind == ConflictKind::Forked
                 || !(is_damaged(&conflict.a.path) || is_damaged(&conflict.b.path))
         });
         let has_unexplained_data =
             !comparison.wrong_data.is_empty() && !comparison.wrong_data.iter().any(is_damaged);
-        has_two_histories
+        has_unexplained_conflict
             || comparison.is_sharded()
             || comparison.outcome.cluster.groups.len() > 1
             || comparison.refuse_separate_quorums().is_err()

@@ -56,7 +56,7 @@ pub struct Comparison {
     /// For the path of each compared node, how many of the compared groups it has.
     #[doc(hidden)]
     pub group_counts: BTreeMap<String, usize>,
-    /// What shows two histories in logs that have no entry in common.
+    /// What shows that a restore or a recovery separates the nodes, even without a common entry.
     #[doc(hidden)]
     pub why_separate: Option<String>,
     /// What the operator must check first, if the files leave open whether they share one history.
@@ -99,7 +99,7 @@ pub enum Standing {
     /// The nodes can start and elect a leader.
     Sound,
     /// No leader can be elected; or a node is a copy of another, is not a member, cannot be
-    /// identified, cannot start, or has lost its term and vote.
+    /// identified, cannot start, or has lost its term and vote; or a finding is a warning.
     Doubtful,
     /// A node is unreadable or from another cluster.
     Partial,

@@ -5,7 +5,7 @@ mod conclusion;
 
 use super::ahead::GroupsAhead;
 use super::given_members::Template;
-use super::histories::Fork;
+use super::histories::Separation;
 use super::merge::{Fields, LogMerge};
 use super::shards::Shard;
 use super::{
@@ -25,8 +25,8 @@ use crate::store::servers::questions::Objection;
 struct Results<'n> {
     nodes: &'n [ComparedNode<'n>],
     is_sharded: bool,
-    /// Two histories that were found before the entries were compared.
-    fork: Option<&'n Fork>,
+    /// Found before the entries were compared.
+    separation: Option<&'n Separation>,
     /// The rows of the nodes, and the verdict on each group.
     cluster: Cluster,
     objections: Vec<Objection>,
@@ -47,7 +47,7 @@ struct Results<'n> {
 pub(super) fn compare_logs(
     nodes: &[ComparedNode<'_>],
     group: Option<&GroupId>,
-    fork: Option<&Fork>,
+    separation: Option<&Separation>,
     observer: &mut dyn Observer,
 ) -> Result<Comparison, Failure> {
     let mut present = Vec::from_iter(nodes.iter().flat_map(ComparedNode::groups).cloned());
@@ -74,7 +74,7 @@ pub(super) fn compare_logs(
         nodes,
         is_sharded: nodes.iter().any(|node| node.has_replica_ids)
             || application::is_sharded(&Vec::from_iter(nodes.iter().map(|node| node.content))),
-        fork,
+        separation,
         template: Template::of(nodes),
         has_all_members: !groups.is_empty(),
         ..Results::default()
@@ -100,16 +100,17 @@ pub(super) fn compare_logs(
 }
 
 impl<'n> Results<'n> {
-    /// A fork in this group replaces a `Diverged` conflict between its entries, and the objections that
-    /// its entries and its server would raise.
+    /// A separation in this group replaces a `Diverged` conflict between its entries, and the objections
+    /// that its entries and its server would raise.
     fn collect_objections(&mut self, group: &GroupId, merge: &mut LogMerge<'_>) {
-        // An impossible conflict is better evidence than a fork that does not explain it.
-        self.fork.take_if(|fork| merge.impossible.is_some() && !fork.explains_conflict);
-        if let Some(fork) = self.fork
-            && fork.conflict.group == *group
+        // An impossible conflict is better evidence than a separation that does not explain it.
+        self.separation
+            .take_if(|separation| merge.impossible.is_some() && !separation.explains_conflict);
+        if let Some(separation) = self.separation
+            && separation.conflict.group == *group
         {
-            merge.diverged = Some(fork.conflict.clone());
-            self.objections.push(fork.objection());
+            merge.other_conflict = Some(separation.conflict.clone());
+            self.objections.push(separation.objection());
         } else {
             self.objections.extend(objections::of(self.nodes, group, merge));
         }
@@ -153,7 +154,7 @@ impl<'n> Results<'n> {
             self.application_groups.push(members.clone());
         }
 
-        // No order of starts helps if the operator must first choose between two histories, or if an
+        // No order of starts helps if the operator must first resolve a serious conflict, or if an
         // objection in this or an earlier group forbids every start.
         let may_start = self.objections.iter().all(|objection| objection.keep_only.is_none());
         if may_start && !verdict.has_serious_conflict() {

@@ -5,9 +5,9 @@
 //! histories part.
 //!
 //! 1. A backup that is separated from every given node, and is the earlier history, is set aside.
-//! 2. Any other two nodes that are separated ([`Witness::why_apart_from`]) are a [`Fork`]. So is a longer log
-//!    beside a restored majority of its voters, if nothing shows that it follows their restore.
-//! 3. Without a fork, a restored node beside such a longer log only raises a doubt.
+//! 2. Any other two nodes that are separated ([`Witness::why_apart_from`]) are a [`Separation`]. So is a
+//!    longer log beside a restored majority of its voters, if nothing shows that it follows their restore.
+//! 3. Without a separation, a restored node beside such a longer log only raises a doubt.
 //!
 //! Only the unnamed group is examined.
 
@@ -34,8 +34,8 @@ struct Witness<'n> {
     log: &'n Log,
 }
 
-/// Two histories among the given nodes.
-pub(super) struct Fork {
+/// A restore or a recovery that divides the given nodes into two sides.
+pub(super) struct Separation {
     pub conflict: Conflict,
     pub why: String,
     /// Whether it explains a conflict between entries, for which a damaged node or a minority would be blamed.
@@ -50,7 +50,7 @@ pub(super) struct Histories {
     pub superseded_backups: Vec<String>,
     /// The backups from before a restore that every given node has had.
     pub earlier_backups: Vec<String>,
-    pub fork: Option<Fork>,
+    pub separation: Option<Separation>,
     /// What the operator must check, if the files fit both a restore and a node that lags.
     pub doubt: Option<String>,
 }
@@ -269,17 +269,17 @@ impl Histories {
             }
         }
         witnesses.retain(|witness| earlier_backups.iter().all(|path| path != witness.given.path));
-        let fork = Fork::among(&witnesses)?;
+        let separation = Separation::among(&witnesses)?;
         // In a healthy cluster that was once restored, every old backup would raise the doubt.
         witnesses.retain(|witness| superseded.iter().all(|path| path != witness.given.path));
         let mut doubt = doubt_about_restore(&witnesses);
-        if let Some(Fork { conflict, .. }) = &fork {
+        if let Some(Separation { conflict, .. }) = &separation {
             doubt = None;
-            // A backup that shows the fork stays in the comparison.
+            // A backup that shows the separation stays in the comparison.
             superseded.retain(|path| *path != conflict.a.path && *path != conflict.b.path);
         }
         superseded.extend_from_slice(&earlier_backups);
-        Ok(Histories { superseded_backups: superseded, earlier_backups, fork, doubt })
+        Ok(Histories { superseded_backups: superseded, earlier_backups, separation, doubt })
     }
 }
 
@@ -304,20 +304,22 @@ fn doubt_about_restore(witnesses: &[Witness<'_>]) -> Option<String> {
     })
 }
 
-impl Fork {
-    fn among(witnesses: &[Witness<'_>]) -> Result<Option<Fork>, StoreError> {
+impl Separation {
+    fn among(witnesses: &[Witness<'_>]) -> Result<Option<Separation>, StoreError> {
         for shorter in witnesses {
             for longer in witnesses {
                 if let Some(evidence) = shorter.why_apart_from(longer)? {
-                    return Ok(Some(Fork::between(shorter, longer, evidence, witnesses)));
+                    return Ok(Some(Separation::between(shorter, longer, evidence, witnesses)));
                 }
             }
         }
-        Ok(witnesses.iter().find_map(|longer| Fork::with_restored_majority(longer, witnesses)))
+        Ok(witnesses
+            .iter()
+            .find_map(|longer| Separation::with_restored_majority(longer, witnesses)))
     }
 
     /// One restored node may merely lag. A majority cannot, and a start of `longer` would undo its restore.
-    fn with_restored_majority(longer: &Witness<'_>, all: &[Witness<'_>]) -> Option<Fork> {
+    fn with_restored_majority(longer: &Witness<'_>, all: &[Witness<'_>]) -> Option<Separation> {
         let voters = longer.log.membership.as_ref()?.voter_count();
         let is_restored = |node: &&Witness<'_>| {
             !node.given.is_backup && node.may_be_restored_apart_from(longer, all)
@@ -331,7 +333,7 @@ impl Fork {
         let shorter = restored.into_iter().max_by_key(|node| node.end())?;
         let evidence =
             "most voters were restored, and nothing shows that the longer log follows that restore";
-        Some(Fork::between(shorter, longer, evidence, all))
+        Some(Separation::between(shorter, longer, evidence, all))
     }
 
     fn between(
@@ -339,7 +341,7 @@ impl Fork {
         longer: &Witness<'_>,
         evidence: &str,
         all: &[Witness<'_>],
-    ) -> Fork {
+    ) -> Separation {
         let is_on_other_side = |node: &&Witness<'_>| {
             let is_with_shorter = node.shares_origin_with(shorter);
             let is_with_longer = node.shares_origin_with(longer);
@@ -364,7 +366,7 @@ impl Fork {
             why += &format!(", and {earlier} seems to be from before the restore");
         }
         let (_, index) = shorter.end();
-        Fork {
+        Separation {
             conflict: Conflict { group: GroupId::Unnamed, index, kind: ConflictKind::Forked, a, b },
             why,
             explains_conflict: shorter.is_damaged()

@@ -5,7 +5,7 @@
 //! 2. It is a backup of a given node, which is at least as recent (`backups`).
 //! 3. It belongs to a different cluster from most nodes (`clusters`).
 //! 4. It is a copy of another node, and so must not count towards a majority (`copies`). This rule
-//!    does not apply if the nodes have two histories.
+//!    does not apply if `histories` has found a separation.
 
 mod clusters;
 mod copies;
@@ -44,7 +44,7 @@ fn reason(node: &Readable<'_>, cluster: &[Readable<'_>], histories: &Histories) 
     }
     let reason = copies::reason(node, cluster)?;
     // Across a restore, indexes and terms do not show which copy of a node is older.
-    if histories.fork.is_some() {
+    if histories.separation.is_some() {
         return None;
     }
     Some(LeftOut { kind: LeftOutKind::Copy, reason })

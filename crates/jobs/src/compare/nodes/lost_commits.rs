@@ -1,4 +1,5 @@
-//! Finds entries that one node records as committed, and a majority of the voters lacks (R136).
+//! Finds entries that one node records as committed, and a majority of the voters lacks
+//! ([`Code::LOST_COMMIT`]).
 //!
 //! Raft never leaves such files, also not while the members change: every majority that can elect a
 //! leader overlaps the one that has committed an entry.
@@ -207,6 +208,14 @@ fn possible_loss(
         note_on_live_copies(&lacked, &names, path)
     };
     Some(finding.at_index(entries.first()).in_group(&verdict.group))
+}
+
+/// Whether `finding` warns of a possible loss. That warning has no code of its own, so it is recognized
+/// by its severity and its advice.
+pub(super) fn is_possible_loss(finding: &Finding) -> bool {
+    finding.code == Code::UNCHECKED
+        && finding.severity == Severity::Warning
+        && finding.advice.is_some()
 }
 
 /// The lowest index by which the logs of a majority end, among the nodes that `counts` selects.

@@ -5,8 +5,8 @@
 //! 1. The *common entry* is the entry that most nodes have. A tie goes to the highest term. If a
 //!    snapshot ends at the index, only entries of the snapshot's term can be the common entry. `fields`
 //!    decides whether two entries are the same.
-//! 2. A log *agrees* as long as it has the common entry, or *covers* the index with a snapshot or a
-//!    compaction. After the first index at which it does neither, it never agrees again.
+//! 2. A log *agrees* if it has the common entry, or has no entry but *covers* the index with a snapshot or
+//!    a compaction. After the first index at which it does not agree, it never agrees again.
 //! 3. If only one log has the common entry, while another node covers the index, that node may have had
 //!    a different entry. The agreement of that log then does not advance until a later entry is proven:
 //!    by a second log, or by a snapshot that ends with it.
@@ -157,8 +157,9 @@ pub(super) struct LogMerge<'n> {
     has_conflict: bool,
     /// The first index at which one node has a no-op and another a command of the same term, and these nodes.
     pub(super) skipped: Option<(LogIndex, usize, usize)>,
-    /// The first conflict that is not [`ConflictKind::Impossible`].
-    pub(super) diverged: Option<Conflict>,
+    /// The first conflict that is not [`ConflictKind::Impossible`]. `groups` may replace it with the
+    /// conflict of a separation.
+    pub(super) other_conflict: Option<Conflict>,
     /// The first index at which a higher term is outvoted.
     pub(super) outvoted: Option<Outvoted>,
     /// The first conflict that Raft cannot produce.
@@ -190,7 +191,7 @@ impl<'n> LogMerge<'n> {
             partings: BTreeMap::new(),
             has_conflict: false,
             skipped: None,
-            diverged: None,
+            other_conflict: None,
             outvoted: None,
             impossible: None,
             dialect: nodes.iter().find_map(dialect_of).unwrap_or_default(),

@@ -1,7 +1,8 @@
-//! Finds leaders of openraft that may [resume](crate::node::resuming) without their latest entries (R140).
+//! Finds leaders of openraft that may [resume](crate::node::resuming) without their latest entries
+//! ([`Code::RESUMING_LEADER`]).
 //!
 //! Such a leader has the same files as a follower that lags. So the finding is an error only if the node's id
-//! or name shows that it is the leader, or if lost commits (R136) or a recorded restore prove an old copy.
+//! or name shows that it is the leader, or if lost commits (`lost_commits`) or a recorded restore prove an old copy.
 //!
 //! 1. A *suspect* is an intact node that lacks entries which the leader in its own vote has written.
 //! 2. A suspect *must wait* until the others have a leader, unless it is known to be another member, is a live

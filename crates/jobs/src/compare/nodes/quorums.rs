@@ -1,4 +1,4 @@
-//! Finds nodes that can elect a leader of their own (R139).
+//! Finds nodes that can elect a leader of their own ([`Code::SEPARATE_QUORUMS`]).
 //!
 //! A candidate counts votes by the membership in its own files. A follower that merely lags may have an
 //! old membership too, but Raft ensures that a majority of those members have newer logs, and refuse it

@@ -2,7 +2,7 @@
 
 use super::given_members::{self, NodeToCompare};
 use super::groups::compare_logs;
-use super::histories::Fork;
+use super::histories::Separation;
 use super::subject::{Entrant, Origin};
 use super::{ComparedNode, Comparison, LeftOut, LeftOutKind, NodeView, without_groups};
 use crate::compare::Error;
@@ -151,7 +151,7 @@ impl<'n> Roster<'n> {
     pub fn compare(
         &mut self,
         group: Option<&GroupId>,
-        fork: Option<&Fork>,
+        separation: Option<&Separation>,
         observer: &mut dyn Observer,
     ) -> Result<Comparison, Error> {
         let mut read_error = self.read_error.take();
@@ -173,7 +173,7 @@ impl<'n> Roster<'n> {
                 has_replica_ids: self.has_replica_ids,
                 shortened_to: node.given.shortened_to,
             }));
-            match compare_logs(&compared, group, fork, observer) {
+            match compare_logs(&compared, group, separation, observer) {
                 Ok(comparison) => return Ok(comparison),
                 Err(Failure { node: Some(failed), error: Error::Store(error) }) => {
                     if let Some(node) = remaining.get(failed) {

@@ -8,12 +8,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::empty_voters::may_be_too_few;
+use super::lost_commits::is_possible_loss;
 use super::procedures::has_remedy;
 use super::{Comparison, Conflict, GroupVerdict, NodeView, START_IN_ORDER, Standing};
 use crate::compare::addresses::Address;
 use crate::compare::recover::{Refusal, lone_copy, renamed_voter};
 use crate::model::remedy::Advice;
-use crate::model::{Code, Finding, Severity};
+use crate::model::{Code, Finding};
 
 /// The verdict on a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -74,12 +75,6 @@ impl Comparison {
             return Some(Concern::DifferentData);
         }
         let are_all_compared = self.missed().next().is_none();
-        // `lost_commits` reports a possible loss as such a warning.
-        let is_possible_loss = |finding: &Finding| {
-            finding.code == Code::UNCHECKED
-                && finding.severity == Severity::Warning
-                && finding.advice.is_some()
-        };
         match self.standing() {
             Standing::Damaged => Some(Concern::Damage),
             Standing::Partial => Some(Concern::NodesLeftOut),

@@ -14,6 +14,9 @@
 //! 4. The most complete nodes are those that lack the fewest possibly committed entries. There are
 //!    none if the conflict is serious, or if a store does not record terms.
 //!
+//! [`objections::apply`](super::objections::apply) can later override rules 2 to 4: it can forbid nodes
+//! to lead, relabel every conflict as `Impossible`, and replace the most complete nodes.
+//!
 //! A [`Lane`] holds the result of comparing one node's log with the others. Lanes, nodes and report
 //! rows (views) have the same order, so one position selects all three.
 
@@ -65,7 +68,7 @@ pub(super) fn judge(
     mark_entries_of_non_voters(&mut views, lanes, cluster);
 
     // Rule 3.
-    let mut conflict = merge.impossible.or(merge.diverged);
+    let mut conflict = merge.impossible.or(merge.other_conflict);
     if let Some(conflict) = &mut conflict
         && conflict.kind == ConflictKind::Diverged
     {

@@ -1,7 +1,7 @@
 //! Decides whether a cluster needs a recovery, and which node it keeps.
 
 use crate::compare::nodes::{
-    Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
+    Cluster, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
 use crate::compare::recover::Refusal;
 use crate::model::remedy::{Procedure, Remedy};
@@ -72,7 +72,7 @@ fn refuse_trouble_in_other_groups(cluster: &Cluster) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The verdict on nodes that can all be read, and are of one cluster with one history.
+/// The verdict on nodes that can all be read, are of one cluster, and have no serious conflict.
 pub(crate) fn one_history(cluster: &Cluster) -> Result<&GroupVerdict, Refusal> {
     let unreadable = cluster.nodes.iter().find(|node| {
         node.left_out.as_ref().is_some_and(|left_out| left_out.kind == LeftOutKind::Unreadable)
@@ -98,7 +98,7 @@ pub(crate) fn one_history(cluster: &Cluster) -> Result<&GroupVerdict, Refusal> {
         return Err(Refusal::doubtful(&node.path, why));
     }
     let verdict = cluster.groups.first().ok_or(Refusal::NoLog)?;
-    if verdict.conflict.as_ref().is_some_and(|conflict| conflict.kind != ConflictKind::Diverged) {
+    if verdict.has_serious_conflict() {
         return Err(Refusal::TwoHistories);
     }
     Ok(verdict)

@@ -75,7 +75,7 @@ impl Results<'_> {
             template: self.template,
             has_all_members: self.has_all_members,
             group_counts: group_counts(nodes, groups),
-            why_separate: self.fork.map(|fork| fork.why.clone()),
+            why_separate: self.separation.map(|separation| separation.why.clone()),
             untold: self.untold,
             compared_state: compared_state(nodes),
             has_outdated_voters,

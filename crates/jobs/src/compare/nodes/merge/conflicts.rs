@@ -99,7 +99,7 @@ impl LogMerge<'_> {
         });
         let first = match kind {
             ConflictKind::Impossible => &mut self.impossible,
-            ConflictKind::Diverged | ConflictKind::Forked => &mut self.diverged,
+            ConflictKind::Diverged | ConflictKind::Forked => &mut self.other_conflict,
         };
         first.get_or_insert_with(|| Conflict { group: self.group.clone(), index, kind, a, b });
     }

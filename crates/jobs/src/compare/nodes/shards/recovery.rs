@@ -5,7 +5,7 @@
 //! 1. A node cannot start, is a backup or a live copy, or is left out. A directory without a log and a superseded
 //!    backup do not count.
 //! 2. The nodes have groups that were not compared.
-//! 3. The number of voters is unknown.
+//! 3. The number of voters is unknown. If reason 5 applies too, that one is reported.
 //! 4. Nothing is lost, so no recovery is needed.
 //! 5. Only the roles of some replicas could show that the plan is safe, and they are unknown.
 //! 6. In some group, no voter has an up-to-date log.
