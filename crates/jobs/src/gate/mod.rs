@@ -18,8 +18,9 @@
 //! 4. The operator must have allowed every loss (`Consent`), whether the change declares it or the gate
 //!    finds it. Each of the four losses is allowed separately:
 //!    - `entries` and `vote`: the node has entries, writes in its state file, a term or a vote that the
-//!      preview lacks. If that cannot be ruled out, both count as lost (`loss`). Giving up the marker
-//!      of a group without entries also allows the loss of that group's entries (`Gate::pass`).
+//!      preview lacks. If that cannot be ruled out, both count as lost. How much is compared depends on
+//!      where the new files come from (`loss`). Giving up the marker of a group without entries also
+//!      allows the loss of that group's entries (`Gate::pass`).
 //!    - `identity`: the new files are those of another member or cluster (`identity`, `overlap`). The
 //!      gate checks this only for backups and other foreign files.
 //!    - `other_files`: the change takes files outside the node that may belong to another program

@@ -37,7 +37,8 @@ pub struct Comparison {
     pub wrong_data: Vec<String>,
     /// The paths of the nodes that may resume as the leader without their latest entries.
     pub(crate) old_leaders: Vec<String>,
-    /// The paths of the backups that are left out because their nodes are at least as recent.
+    /// The paths of the backups that are left out without concern: their nodes are at least as recent, or
+    /// the cluster was restored after them.
     pub(super) superseded_backups: Vec<String>,
     /// The paths of the former members that a leader adds again when they start.
     #[doc(hidden)]
@@ -101,7 +102,7 @@ pub enum Standing {
     /// No leader can be elected; or a node is a copy of another, is not a member, cannot be
     /// identified, cannot start, or has lost its term and vote; or a finding is a warning.
     Doubtful,
-    /// A node is unreadable or from another cluster.
+    /// A node is unreadable or from another cluster. A backup from before a restore does not count.
     Partial,
     /// Committed entries may differ, or something is damaged.
     Damaged,

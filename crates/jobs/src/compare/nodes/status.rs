@@ -37,7 +37,7 @@ pub enum ClusterStatus {
     Damaged,
 }
 
-/// What decides the verdict, from the most serious to the least.
+/// What decides the verdict. `Comparison::concern` has the order of precedence.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 pub enum Concern<'c> {

@@ -1,13 +1,14 @@
 //! Decides from a sample of rows whether a table of a redb file is a Raft log.
 //!
 //! Some encodings contain words that only Raft uses (`log_id`, `Blank`), or wrap each entry in an
-//! envelope. A single value that decodes in such an encoding proves that the table uses it. The
+//! envelope. A table is a log if its rows decode in such an encoding, even if it has only one. The
 //! other encodings are called weak, because other data can look the same. For example, another
 //! program's row with a version, an id and a kind can look like an entry with a term, an index and
 //! an enum variant.
 //!
-//! With a weak encoding, indexes must be consecutive, and terms must never fall. A damaged log must be
-//! recognised too, so an eighth of the rows may be damaged, or a single row if there are fewer than 16.
+//! With a weak encoding, most indexes must also be consecutive, and terms must never fall. A damaged log
+//! must be recognised too, so in any encoding an eighth of the rows may be damaged, or a single row if
+//! there are fewer than 16.
 
 use std::ops::ControlFlow;
 
