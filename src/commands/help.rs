@@ -14,25 +14,26 @@ use crate::ui::flags::{ADVANCED, OutputFormat, REDB};
 const EXAMPLES: &str = include_str!("examples.txt");
 
 /// `{before-help}` holds the examples.
-const TEMPLATE_HEAD: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n";
+const COMMAND_TEMPLATE: &str =
+    "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
-/// The commands, by what one wants.
-const GROUPS: [(&str, &[&str]); 7] = [
-    ("Examine", &["inspect", "dump", "ls", "get", "verify", "diff", "compare", "summary"]),
-    ("Back up", &["backup", "restore", "export"]),
-    ("Convert", &["migrate", "rollback", "compact", "runbook"]),
-    ("Repair", &["repair", "rewind", "recover"]),
-    ("Manage changes", &["apply", "revert", "discard"]),
-    ("Measure", &["simulate", "bench"]),
+/// The commands of a move to FastLog, in the order of their use.
+const MAIN_JOBS: [&str; 7] =
+    ["backup", "migrate", "verify", "inspect", "dump", "simulate", "rollback"];
+
+/// The other commands, by what one wants.
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Examine", &["diff", "compare", "summary", "ls", "get", "export"]),
+    ("Rescue", &["repair", "restore", "rewind", "recover"]),
+    ("Change", &["revert", "discard", "apply", "compact", "runbook"]),
+    ("Measure", &["bench"]),
     ("Reference", &["explain", "formats", "schema", "completions", "man"]),
 ];
-
-/// The commands that `-h` describes. It only names the others, so that it fits on one screen.
-const MAIN_JOBS: [&str; 5] = ["backup", "migrate", "verify", "dump", "simulate"];
 
 /// The help is not wider than this, even in a pipe or a wide terminal.
 const COLUMNS: usize = 80;
 
+/// The description in the manual page of the program.
 const GUARANTEES: &str = "\
 raftlog recognises a store by its content, not by its name. It modifies a node only with --in-place, \
 rollback, apply, revert, recover --write and recover --copy-log, and keeps the files that it replaces until you \
@@ -54,6 +55,11 @@ const COMMON_FLAGS: [&str; 10] = [
     "flush",
 ];
 
+/// Flags that concern only one kind of server. They come last, under their own heading.
+const SERVER_FLAGS: [&str; 6] =
+    ["wal-dir", "revision", "namespace", "reading", "time-form", "copy-log"];
+const FOR_SERVERS: &str = "Options for particular servers";
+
 /// The flags of everyday use, for the commands that do not declare them first. Their help begins
 /// with these flags, in this order.
 const FIRST_FLAGS: [(&str, &[&str]); 6] = [
@@ -67,6 +73,10 @@ const FIRST_FLAGS: [(&str, &[&str]); 6] = [
 
 const EXIT_CODES_SHORT: &str = "\
 Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; the others: --help";
+
+const PROGRAM_FOOTER: &str = "\
+Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; others: raftlog explain
+More help: raftlog COMMAND --help, man raftlog; the release: raftlog --version";
 
 const EXIT_CODES: &str = "Exit codes:
   0 ok   1 findings   2 usage   3 warnings   4 partial
@@ -85,28 +95,34 @@ pub fn command() -> clap::Command {
 
 /// The command tree, in which only the program itself has been given to [`with_help`].
 pub(super) fn program() -> clap::Command {
-    let command = Arguments::command().max_term_width(COLUMNS);
-    let template = format!(
-        "{TEMPLATE_HEAD}{}{}{}\n{{options}}{{after-help}}",
-        grouped_commands(&command),
-        aliases(&command),
-        heading(&command, "Options")
-    );
-    with_help(command)
-        .help_template(template)
-        .after_long_help(format!("{GUARANTEES}\n\n{EXIT_CODES}"))
+    let program = with_help(Arguments::command().max_term_width(COLUMNS));
+    let mut template = main_jobs(&program);
+    template += &format!("\n{}\n", heading(&program, "More commands"));
+    for (_, names) in GROUPS {
+        template.extend(names.iter().map(|name| command_line(&program, name)));
+    }
+    // The examples follow the long list, so that a terminal shows the main job without scrolling.
+    template += &format!("\n{{before-help}}{}\n{PROGRAM_FOOTER}", aliases(&program));
+    program.help_template(template).long_about(GUARANTEES)
 }
 
-/// The `program` with the help of `-h`.
+/// The `program` with the help of `-h`, which fits one screen because it only names the other commands.
 pub(super) fn with_overview(program: clap::Command) -> clap::Command {
-    let mut template = format!("{TEMPLATE_HEAD}{}\n", heading(&program, "Main jobs"));
-    template.extend(MAIN_JOBS.iter().map(|name| command_line(&program, name)));
+    let mut template = main_jobs(&program);
     template += &format!("\n{} (--help describes them)\n", heading(&program, "More commands"));
     for (title, names) in GROUPS {
-        let others = names.iter().copied().filter(|name| !MAIN_JOBS.contains(name));
-        template += &format!("  {title:14}  {}\n", Vec::from_iter(others).join(", "));
+        template += &format!("  {title:11}  {}\n", names.join(", "));
     }
-    program.help_template(template + "\n" + EXIT_CODES_SHORT)
+    program.help_template(template + "\n" + PROGRAM_FOOTER)
+}
+
+/// The beginning of both forms of the program's help.
+fn main_jobs(program: &clap::Command) -> String {
+    let about = program.get_about().unwrap_or_default();
+    let title = heading(program, "Main jobs");
+    let mut template = format!("{about}\n\n{{usage-heading}} {{usage}}\n\n{title}\n");
+    template.extend(MAIN_JOBS.iter().map(|name| command_line(program, name)));
+    template
 }
 
 fn command_line(program: &clap::Command, name: &str) -> String {
@@ -121,22 +137,13 @@ fn heading(command: &clap::Command, text: &str) -> String {
     format!("{style}{text}:{style:#}")
 }
 
-/// `clap` knows only one list of commands.
-fn grouped_commands(program: &clap::Command) -> String {
-    let line = |name: &&str| command_line(program, name);
-    let group = |(title, names): &(&str, &[&str])| {
-        format!("{}\n{}\n", heading(program, title), names.iter().map(line).collect::<String>())
-    };
-    GROUPS.iter().map(group).collect()
-}
-
 fn aliases(program: &clap::Command) -> String {
     let of_command = |command: &clap::Command| {
         let aliases: Vec<&str> = command.get_visible_aliases().collect();
         (!aliases.is_empty()).then(|| format!("{} = {}", aliases.join(" = "), command.get_name()))
     };
     let all: Vec<String> = program.get_subcommands().filter_map(of_command).collect();
-    format!("{} {}\n\n", heading(program, "Aliases"), all.join(", "))
+    format!("{} {}", heading(program, "Aliases"), all.join(", "))
 }
 
 /// Whether `flag` is in `-h`, or would be if there were room.
@@ -165,9 +172,14 @@ fn in_order_of_use(flag: clap::Arg, command: &str) -> clap::Arg {
     flag.display_order(order)
 }
 
+fn with_server_heading(flag: clap::Arg) -> clap::Arg {
+    let is_for_server = flag.get_long().is_some_and(|name| SERVER_FLAGS.contains(&name));
+    if is_for_server { flag.help_heading(FOR_SERVERS) } else { flag }
+}
+
 /// `clap` orders sections by their first flags, and moves a flag to the end when it is changed.
-fn with_redb_section_last(command: clap::Command) -> clap::Command {
-    let flags = command.get_arguments().filter(|flag| flag.get_help_heading() == Some(REDB));
+fn with_section_last(command: clap::Command, heading: &str) -> clap::Command {
+    let flags = command.get_arguments().filter(|flag| flag.get_help_heading() == Some(heading));
     let ids: Vec<clap::Id> = flags.map(|flag| flag.get_id().clone()).collect();
     ids.into_iter().fold(command, |command, id| command.mut_arg(id, |flag| flag))
 }
@@ -206,7 +218,8 @@ fn with_value_hint(flag: clap::Arg) -> clap::Arg {
 /// Puts examples before the flags, and exit codes after them.
 pub(super) fn with_help(command: clap::Command) -> clap::Command {
     let name = command.get_name().to_owned();
-    with_redb_section_last(command)
+    let command = with_section_last(command.mut_args(with_server_heading), REDB);
+    with_section_last(command, FOR_SERVERS)
         .mut_args(|flag| {
             let is_output = flag.get_long() == Some("output");
             let flag = if is_output { with_own_shapes(flag, &name) } else { flag };
@@ -215,7 +228,7 @@ pub(super) fn with_help(command: clap::Command) -> clap::Command {
             let flag = in_order_of_use(with_value_hint(flag), &name);
             in_its_section(flag.hide(is_hidden))
         })
-        .help_template(format!("{TEMPLATE_HEAD}{{all-args}}{{after-help}}"))
+        .help_template(COMMAND_TEMPLATE)
         .before_long_help(examples(&name))
         .after_help(EXIT_CODES_SHORT)
         .after_long_help(EXIT_CODES)

@@ -55,7 +55,7 @@ use crate::ui::wal_dir::OnHiddenLog;
 
 pub use help::command;
 
-/// Backs up, verifies and repairs Raft logs, and converts them from redb to FastLog
+/// Moves a Raft log from redb to FastLog and back; backs up, verifies and repairs
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
@@ -88,32 +88,57 @@ enum Command {
     /// Convert a log, such as redb to FastLog, and compare the copy
     #[command(visible_alias = "convert")]
     Migrate(migrate::Migrate),
-    /// Convert a node from FastLog back to redb, with every write
+    /// Go back from FastLog to redb, keeping all writes made since
+    ///
+    /// Choose it whenever the application must run on redb again. Unlike revert and restore, it
+    /// keeps what the node has written on FastLog.
     #[command(alias = "roll-back")]
     Rollback(rollback::Rollback),
     /// Shrink a log file that is mostly free space
     Compact(compact::Compact),
     /// Back up a store or data directory into an archive
     Backup(backup::Backup),
-    /// Verify an archive, then write its files into a new directory
+    /// Get a node back from a backup, without its later writes
+    ///
+    /// Choose it if the files are lost. It verifies the archive, and then writes the files into a
+    /// new directory, or with --in-place into the node. If the files are only damaged, repair
+    /// usually keeps more.
     Restore(restore::Restore),
-    /// Compare two stores of any formats, entry by entry
+    /// Check that two copies of one log are equal, in any formats
+    ///
+    /// Choose it for a log and its conversion or its backup. The nodes of a cluster may rightly
+    /// differ, so use compare for them.
     Diff(diff::Diff),
     /// Simulate crashes: what each durability level can lose
     Simulate(simulate::Simulate),
     /// Print a summary of a node, to run compare on another machine
     Summary(summary::Summary),
-    /// Compare the nodes of a cluster, and show which can lead
+    /// Check that the nodes of a cluster agree, and which can lead
+    ///
+    /// Choose it for different nodes, whose logs need to agree only as far as Raft demands. For two
+    /// copies of one log, use diff.
     Compare(compare::Arguments),
-    /// Recover a cluster that lost its quorum, or has new addresses
+    /// Get a leader after most nodes are lost, or have new addresses
+    ///
+    /// Choose it if compare shows that the remaining nodes cannot elect a leader. For one damaged
+    /// node, use repair.
     Recover(recover::Recover),
-    /// Fix a damaged node, or copy what is readable into a new store
+    /// Fix a node whose files are damaged, or save what is readable
+    ///
+    /// Choose it if verify reports damage. If the files are intact, use rewind for a write that
+    /// should not have happened, and recover for a cluster without a quorum.
     Repair(repair::Arguments),
-    /// Copy a node as it was before an entry, or without one entry
+    /// Undo an unwanted write: go back to before an entry, or skip it
+    ///
+    /// Choose it if the files are intact, but a request has deleted data or crashes the server. To
+    /// get single keys back and keep all later writes, use export.
     Rewind(rewind::Rewind),
     /// Install a result of repair, rewind, compact or migrate
     Apply(apply::Apply),
-    /// Restore the files that the last change to a node replaced
+    /// Undo raftlog's last change, if the node has not run since
+    ///
+    /// It puts back the files that the change replaced, so it would lose any later writes. For a
+    /// node that has run on FastLog, use rollback.
     Revert(revert::Revert),
     /// Delete the old files that were kept for a rollback
     Discard(discard::Discard),

@@ -95,7 +95,7 @@ pub struct ReadingArgs {
     pub alone: bool,
     /// How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that
     /// the server restores at startup
-    #[arg(long, value_name = "READING", default_value = "meant", help_heading = ADVANCED)]
+    #[arg(long, value_name = "READING", default_value = "meant")]
     #[arg(value_parser = one_of(&Reading::ALL, Reading::as_str))]
     pub reading: Reading,
 }

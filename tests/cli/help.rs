@@ -23,6 +23,32 @@ fn the_first_screen_names_the_engines_and_the_five_jobs() {
 }
 
 #[test]
+fn the_long_help_fits_one_screen_apart_from_the_list_of_other_commands() {
+    let help = succeed(&["--help"]);
+    let (before, rest) = help.split_once("More commands:\n").expect("the list");
+    let (list, after) = rest.split_once("\n\n").expect("its end");
+    assert!(before.lines().count() + after.lines().count() + 2 <= ROWS, "{help}");
+    for command in raftlog::cli::command().get_subcommands() {
+        let line = format!("  {:11}  {}", command.get_name(), command.get_about().unwrap());
+        assert_eq!(before.lines().chain(list.lines()).filter(|shown| *shown == line).count(), 1);
+    }
+}
+
+#[test]
+fn the_flags_for_particular_servers_come_last() {
+    for (command, flags) in [
+        ("migrate", &["--time-form", "--reading", "--wal-dir"][..]),
+        ("dump", &["--reading", "--wal-dir"]),
+        ("export", &["--namespace", "--revision", "--wal-dir"]),
+        ("recover", &["--copy-log", "--wal-dir"]),
+    ] {
+        let help = succeed(&[command, "--help"]);
+        let (_, last) = help.split_once("Options for particular servers:").expect("the heading");
+        assert_eq!(described_flags(&format!("\nOptions:{last}")), flags, "{help}");
+    }
+}
+
+#[test]
 fn every_help_fits_80_columns() {
     let program = raftlog::cli::command();
     for flag in ["-h", "--help"] {

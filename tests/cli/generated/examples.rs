@@ -19,7 +19,8 @@ fn section_of(command: &str) -> String {
     let arguments = Vec::from_iter(command.split_whitespace().chain(["--help"]));
     let help = succeed(&arguments);
     let (_, rest) = help.split_once("Examples:\n").expect("examples");
-    rest.split_once("\nUsage: ").expect("the usage").0.to_owned()
+    let next_section = if command.is_empty() { "\nAliases: " } else { "\nUsage: " };
+    rest.split_once(next_section).expect("a further section").0.to_owned()
 }
 
 /// A command line is indented by two spaces, and continues on the next line after `&&` or a backslash.

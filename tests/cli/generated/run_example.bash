@@ -57,7 +57,7 @@ case $example in
     raftlog migrate "$source" "$target" --to fastlog ;;
 'raftlog diff a.db '*) dkron_log a.db && cp a.db b.db ;;
 'raftlog inspect wal '*) unpack raft-wal/nomad-wal nomad-wal/server/raft/wal wal ;;
-'raftlog migrate /var/lib/app --to redb '*) raftlog migrate var/lib/app --in-place ;;
+'raftlog migrate /var/lib/app --to redb '* | 'raftlog rollback /var/lib/app') raftlog migrate var/lib/app --in-place ;;
 'raftlog migrate raft.fastlog '*) dkron_log raft.db && raftlog migrate raft.db raft.fastlog --to fastlog ;;
 'raftlog migrate raft '*)
     for group in 1 2; do unpack redb/redb-real real-nodedb-purged.redb "raft/group-$group.redb"; done ;;
