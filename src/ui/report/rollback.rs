@@ -87,7 +87,9 @@ impl Rollback {
     fn lines(&self, is_verbose: bool) -> (String, Vec<String>) {
         if is_verbose && !self.reasons.is_empty() {
             let mut lines = self.reasons.clone();
-            lines.extend(self.questions.last().filter(|line| *line == HOW_TO_ANSWER).cloned());
+            if self.route == "migrate-with-layout" {
+                lines.push(HOW_TO_ANSWER.to_owned());
+            }
             lines.push("see `raftlog explain rollback` and `raftlog explain layout`".to_owned());
             return (self.summary.clone(), lines);
         }
@@ -114,9 +116,11 @@ impl Rollback {
     }
 }
 
-const HOW_TO_ANSWER: &str = "add your answers to `raftlog migrate DIR --in-place`, which records them, also after the conversion";
-const WORKS_UNTIL_PURGE: &str = "works until old entries are deleted";
-const NEEDS_EXPORT: &str = "needs a call of the adapter's `export_to` in the application's code";
+const HOW_TO_ANSWER: &str = "add your answers as flags to `migrate` with --in-place, which saves them, also after \
+    the conversion. A layout file describes how the application stores its data in redb";
+const WORKS_UNTIL_PURGE: &str = "works now; once the application has deleted old entries, it";
+const NEEDS_EXPORT: &str = "needs code in the application: a call of `export_to` in its adapter (raftlog's \
+    crate for openraft or raft-rs)";
 
 /// What the `obstacles` mean for the operator. `worst` is the most demanding of their routes.
 fn summary(worst: Option<RollbackRoute>, obstacles: &[Obstacle]) -> String {
@@ -131,22 +135,24 @@ fn summary(worst: Option<RollbackRoute>, obstacles: &[Obstacle]) -> String {
             "works once you have answered the following, from the application's source"
         }
         Some(RollbackRoute::Layout) if works_until_purge => {
-            return format!("{WORKS_UNTIL_PURGE}; after that, it needs an answer");
+            return format!("{WORKS_UNTIL_PURGE} needs your answer to the following");
         }
         Some(RollbackRoute::Layout) if !has(Onset::Compaction) => {
-            "works, unless the node is then in a term in which it has not voted"
+            "works now; once the node is in a term in which it has not voted, it needs your answer to \
+             the following"
         }
         Some(RollbackRoute::Layout) => {
-            "works, unless old entries are deleted first, or the node is then in a term in which it \
-             has not voted"
+            "works now; once the application has deleted old entries, or the node is in a term in which \
+             it has not voted, it needs your answers to the following"
         }
         Some(RollbackRoute::Export) if works_until_purge => {
-            return format!("{WORKS_UNTIL_PURGE}; after that, it {NEEDS_EXPORT}");
+            return format!("{WORKS_UNTIL_PURGE} {NEEDS_EXPORT}");
         }
         Some(RollbackRoute::Export) => NEEDS_EXPORT,
         Some(RollbackRoute::ImportAndExport) => {
-            "the adapter will not even start on this FastLog, so keep the redb log, import it with \
-             `import_from` in the application's code, and roll back with `export_to`"
+            "the adapter (raftlog's crate for openraft or raft-rs) will not start on this FastLog, so \
+             keep the redb log, import it with `import_from` in the application's code, and roll back \
+             with `export_to`"
         }
     };
     sentence.to_owned()

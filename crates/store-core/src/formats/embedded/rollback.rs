@@ -201,8 +201,8 @@ impl<'s> Rollback<'s> {
         let mut answers = Vec::from_iter(stopping.iter().map(|obstacle| obstacle.remedy.as_str()));
         answers.dedup();
         let next_step = format!(
-            "{LOG_IS_INTACT}, {}. An application on an adapter can instead write its own store, with \
-             `export_to`",
+            "{LOG_IS_INTACT}, {}. An application that uses raftlog's crate for openraft or raft-rs can \
+             instead write its own store, with `export_to`",
             answers.join(". Also, ")
         );
         Err(self.refusal(group, &what, &next_step))

@@ -200,11 +200,11 @@ impl Returning {
         {
             return None;
         }
-        let cause = "no record of the layout has `purged` or `snapshot`, so the application may not \
-            learn that entries were deleted";
-        let answer = "if the application stores no such record, add --redb-key purged=none. Otherwise \
-            add a [[record]] with `purged` to the layout file that `inspect --layout` prints, and pass \
-            the file to --redb-layout";
+        let cause = "raftlog does not know whether the application stores the index of the last \
+            deleted entry";
+        let answer = "if it does not, add --redb-key purged=none. If it does, add that table and key to \
+            the layout file that `inspect --layout` prints, as a [[record]] with the field `purged`, and \
+            pass the file to --redb-layout";
         Some(Obstacle::question(cause, answer).omitting(Omission::PurgeMark))
     }
 }

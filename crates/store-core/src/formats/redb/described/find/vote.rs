@@ -132,7 +132,9 @@ impl Claim {
     fn doubting_zero(self) -> Claim {
         let has_tag = matches!(self.vote_step(), Some(Step::Optional(_)));
         if self.vote == Some(Value::Number(0)) && !has_tag {
-            return self.with_none(0).doubted("the 0 may also be a node id");
+            return self
+                .with_none(0)
+                .doubted("the 0 that it takes for \"no vote\" may also be a node id");
         }
         self
     }
@@ -231,8 +233,11 @@ impl Votes {
         }
         let guess = votes.claims.iter().find_map(|(at, claim)| {
             let why = claim.doubt.as_ref()?;
-            let words =
-                format!("raftlog reads {} in {}, but {why}", claim.words(), rows.get(*at)?.words());
+            let place = rows.get(*at)?.words();
+            let words = format!(
+                "raftlog cannot confirm what the {place} contains: it guesses {}, but {why}",
+                claim.words()
+            );
             let is_implausible = claim.is_implausible(context);
             Some(Doubt { is_implausible, ..Doubt::guess(Subject::Vote, words) })
         });

@@ -56,7 +56,7 @@ fn number(number: u64) -> Value<'static> {
 }
 
 fn no_record_has(role: Role) -> String {
-    format!("no record of the layout has `{}`", role.as_str())
+    format!("the layout file has no field `{}`", role.as_str())
 }
 
 impl<'u> Update<'u> {
@@ -304,7 +304,7 @@ impl<'u> Update<'u> {
                     record.words()
                 )
             };
-            let written = self.rewritten(record, changes).map_err(cannot)?;
+            let written = self.rewritten(record, changes).map_err(|why| cannot(&why))?;
             if let Some(in_bincode) = &self.returning.in_bincode
                 && let Some(variant) = in_bincode.records.get(position)
                 && self.rewritten(variant, changes).is_ok_and(|other| other != written)

@@ -63,7 +63,7 @@ impl Update<'_> {
         &self,
         record: &Record,
         changes: &Changes<'_>,
-    ) -> Result<Option<Vec<u8>>, Refusal> {
+    ) -> Result<Option<Vec<u8>>, String> {
         let of =
             &self.description.value_type(&record.table).ok_or("the redb file had no such table")?;
         let old = record.bytes_in(&self.stable);
@@ -78,6 +78,7 @@ impl Update<'_> {
             return Ok(None);
         }
         self.refuse_unknown_encoding(&rewrite)?;
+        self.refuse_unknown_none(&rewrite)?;
         self.refuse_half_update(&rewrite)?;
 
         let mut values = changes.to_vec();
@@ -110,16 +111,18 @@ impl Update<'_> {
         if old.is_some_and(|old| may_have_checksum(record, old)) {
             return Err("the record may have a checksum");
         }
+        Ok(())
+    }
+
+    fn refuse_unknown_none(&self, rewrite: &Rewrite<'_>) -> Result<(), String> {
+        let Rewrite { record, of, .. } = *rewrite;
         for (field, value) in rewrite.changed_fields() {
             if *value != Value::None || rewrite.old_value(field) == Some(Value::None) {
                 continue;
             }
             // The field loses its value, and the old bytes are no example of that.
             if !may_be_empty(record, field) || self.may_have_version_for_tag(field, of) {
-                return Err(
-                    "raftlog cannot determine how the application writes \"no vote\"; add `none 0` to \
-                     `vote` if it writes that number, or `none null`",
-                );
+                return Err(question_about_none(field));
             }
         }
         Ok(())
@@ -253,6 +256,22 @@ impl Update<'_> {
 fn fixed_number(field: &Field) -> Option<Number> {
     let Step::Plain(Form::Number(number)) = field.steps.last()? else { return None };
     (number.width() > Some(1)).then_some(*number)
+}
+
+/// Offers each line of a layout file that would say how the application writes "no vote" in `field`.
+fn question_about_none(field: &Field) -> String {
+    let line = |none| {
+        let field = Field { none: Some(none), ..field.clone() };
+        format!("`vote = {:?}`", field.to_string())
+    };
+    let mut question = format!(
+        "raftlog does not know what the application stores for \"no vote\". If it stores 0, the field is {}",
+        line(0)
+    );
+    if matches!(field.steps.last(), Some(Step::Path(..))) {
+        question += &format!(". If it stores null, the field is {}", line(Field::NULL));
+    }
+    question
 }
 
 /// Whether the layout says how the application writes "no value".
