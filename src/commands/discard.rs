@@ -217,15 +217,18 @@ fn step_for_removed(groups: &[GroupId]) -> Option<Step> {
 
 fn text(arguments: &Discard, discarded: &Discarded, paint: Paint) -> String {
     let changes = words::count(discarded.changes.len() as u64, "change", "changes");
-    let of = if discarded.changes.is_empty() { String::new() } else { format!(" of {changes}") };
+    let of = if discarded.changes.is_empty() {
+        String::new()
+    } else {
+        format!(" replaced by {changes}")
+    };
     let files = format!("the old files{of}, {}", words::size(discarded.bytes));
     let what = match (arguments.dry_run, &arguments.to) {
         _ if !discarded.kept.is_empty() => {
             "the old files are kept, because another node may need them".to_owned()
         }
         _ if discarded.changes.is_empty() && discarded.bytes == 0 => {
-            let keeps_store = discarded.imported_stores.iter().any(|store| store.exists);
-            if keeps_store { "nothing to discard" } else { "no old files are kept" }.to_owned()
+            "nothing to discard".to_owned()
         }
         (true, _) => format!("would discard {files}"),
         (false, Some(_)) => format!("moved {files}"),

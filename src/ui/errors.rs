@@ -663,7 +663,8 @@ pub fn for_migrate(
             let losses = outcome.migration.plan.losses.iter().filter(|loss| !loss.accepted);
             let losses: Vec<&str> = losses.map(|loss| loss.name.as_str()).collect();
             let accept = context.rerun_with(&format!("--allow-loss {}", losses.join(",")));
-            let say = format!("to go ahead and DROP that data ({})", losses.join(", "));
+            let say =
+                format!("to go ahead and accept the loss of that data ({})", losses.join(", "));
             let mut failure =
                 Failure::new(Kind::Loss, message).hints([Step::run(accept).introduced(say)]);
             if let Some(first) = losses.first() {

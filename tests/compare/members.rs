@@ -121,7 +121,7 @@ fn only_logs_of_one_encoding_are_compared_by_their_contents() {
         );
         case.raftlog(1, "diff n1 n3");
     }
-    cluster("openraft/uuid").says("inspect n3", 0, &["vote not read"]);
+    cluster("openraft/uuid").says("inspect n3", 0, &["vote unknown"]);
 }
 
 #[test]

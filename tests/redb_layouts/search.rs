@@ -280,14 +280,13 @@ fn a_codec_inside_the_programs_own_types_shows_the_vote_and_the_members() {
 #[test]
 fn what_raftlog_has_not_read_is_not_called_absent() {
     let rows: Vec<_> = (1..=40).map(|it| (it, numbers(&[1 + it / 10, it]))).collect();
-    for (vote, said) in
-        [(numbers(&[5, 6]), "term not confirmed"), (vec![0xee; 90], "term not read")]
+    for (vote, said) in [(numbers(&[5, 6]), "term not confirmed"), (vec![0xee; 90], "term unknown")]
     {
         let dir = written(("raft_log", Type::U64), rows.clone(), &[("raft_meta", "vote", vote)]);
         let shown = goes_on(dir.path(), &format!("inspect {SOURCE}"));
         let members = shown.lines().find(|line| line.starts_with("members"));
         assert!(
-            shown.contains(said) && members.is_some_and(|it| it.ends_with("not read")),
+            shown.contains(said) && members.is_some_and(|it| it.contains("unknown")),
             "{shown}"
         );
     }

@@ -71,7 +71,9 @@ pub fn text(changed: &Changed, (node, home): (&Path, &Path), place: Place, paint
         |path: &str| words::path(Path::new(path).strip_prefix(&here).unwrap_or(path.as_ref()));
     if matches!(changed.effect, Effect::Applied | Effect::Reverted) {
         for kept in &changed.kept {
-            text += &detail("old files", &format!("{}, until `raftlog discard`", from_here(kept)));
+            let what =
+                format!("{} keeps what was replaced, until `raftlog discard`", from_here(kept));
+            text += &detail("old files", &what);
         }
     }
     text
@@ -117,8 +119,9 @@ pub fn kept_text(kept: &[Kept], paint: Paint) -> String {
         let time = i64::try_from(*unix_s).ok().and_then(|it| Timestamp::from_second(it).ok());
         let time = time.map_or(String::new(), |it| format!(" at {it}"));
         let (size, command) = (words::size(*bytes), words::escaped(command));
-        let what =
-            format!("{size} from change {number} ({command}{time}), until `raftlog discard`");
+        let what = format!(
+            "{size} replaced by change {number} ({command}{time}), kept until `raftlog discard`"
+        );
         labelled(paint, "old files", LABEL_COLUMNS, &what)
     };
     kept.iter().map(line).collect()

@@ -105,14 +105,18 @@ pub(crate) fn losses_text(plan: &Plan, paint: Paint) -> String {
         let count = words::grouped(loss.count);
         let meaning = words::escaped_except_backslashes(&loss.meaning);
         let accepted =
-            if loss.accepted { "accepted".to_owned() } else { paint.warning("needs consent") };
+            if loss.accepted { "accepted".to_owned() } else { paint.warning("would be lost") };
         text.push_str(&format!("  {name:<18}  {count:>9}  {accepted}: {meaning}\n"));
     }
     text
 }
 
+fn state_key_words(count: u64) -> String {
+    words::count(count, "state key", "state keys") + " (such as the vote)"
+}
+
 fn group_words(group: &GroupPlan) -> String {
-    let state_keys = words::count(group.state_keys, "state key", "state keys");
+    let state_keys = state_key_words(group.state_keys);
     if group.entries == 0 {
         return format!("none, {state_keys}");
     }
@@ -148,7 +152,7 @@ pub(crate) fn done_text(
         plan.from,
         plan.to,
         words::count(compared.entries, "entry", "entries"),
-        words::count(compared.state_keys, "state key", "state keys"),
+        state_key_words(compared.state_keys),
         if compared.equal { "equal" } else { "DIFFERENT" },
         words::escaped_except_backslashes(&plan.target),
         words::size(copied.bytes),

@@ -290,9 +290,11 @@ fn members(group: &GroupView, not_read: NotRead) -> Option<String> {
                 "unknown: the log records the members only as changes, and raftlog cannot read \
                  all of these"
             }
-            false if group.by_kind.contains_key(EntryKind::Configuration.as_str()) => "not read",
+            false if group.by_kind.contains_key(EntryKind::Configuration.as_str()) => {
+                "unknown: raftlog cannot decode the configuration entries"
+            }
             false if not_read.records || not_read.other_tables || not_read.application_types => {
-                "not read"
+                "unknown: the application may store them in its own way"
             }
             false => "not stored in this log",
         };
@@ -311,7 +313,9 @@ fn members(group: &GroupView, not_read: NotRead) -> Option<String> {
 fn snapshot(group: &GroupView, not_read: NotRead) -> String {
     let Some(snapshot) = &group.snapshot else {
         return match (group.snapshots, group.applied) {
-            (None, _) if not_read.records || not_read.other_tables => "not read".to_owned(),
+            (None, _) if not_read.records || not_read.other_tables => {
+                "unknown: the application may store one in its own way".to_owned()
+            }
             (None, _) => "not stored in this file".to_owned(),
             (Some(_), _) if group.compacted.is_some() => {
                 "none, although earlier entries were removed from the log".to_owned()
@@ -371,12 +375,12 @@ pub(super) fn hard_state_with_grant(
     let lacks_vote = not_read.vote
         || not_read.application_types && hard.term.is_some()
         || not_read.records && hard.term.is_none();
-    let missing = if not_read.has_guess && !not_read.vote { "not confirmed" } else { "not read" };
+    let missing = if not_read.has_guess && !not_read.vote { "not confirmed" } else { "unknown" };
     let (no_term, no_vote) = match lacks_vote {
         true => (format!("term {missing}"), format!("vote {missing}")),
         false => ("term not stored".to_owned(), "no vote".to_owned()),
     };
-    let no_commit = if lacks_vote || not_read.records { "not read" } else { "not stored" };
+    let no_commit = if lacks_vote || not_read.records { "unknown" } else { "not stored" };
     let term = hard.term.map_or(no_term, |term| format!("term {term}"));
     let vote = hard.vote.as_ref().map_or(no_vote, |vote| {
         let candidate = words::candidate(vote, has_hex_ids(group));

@@ -120,8 +120,8 @@ impl Scope {
             );
         }
         let found = if has_removed_entries(log) {
-            "the log is purged, so the node also needs the application's state, which this backup \
-             may lack"
+            "the log is purged of its oldest entries, so the node also needs the application's state, \
+             which this backup may lack"
         } else {
             "the log has no entries; if the application has state elsewhere, back that up too"
         };

@@ -94,8 +94,8 @@ pub(super) fn start_on_fastlog(old_log: &Path, state: Option<&Path>, is_dry_run:
         None => String::new(),
     };
     format!(
-        "start the FastLog build of your application{state}. {name} {verb} a placeholder, which \
-         must stay; the redb build will report it as corrupted"
+        "start the FastLog build of your application{state}. {name} {verb} a placeholder that \
+         points to the FastLog and must stay; the redb build will report it as corrupted"
     )
 }
 
