@@ -176,7 +176,7 @@ fn a_node_that_loses_entries_is_started_only_if_it_has_no_other_voters() {
     machine.run(0, "rm zeroed/raft/raft.db");
     let restore = "raftlog restore zeroed.tar.gz zeroed --in-place";
     machine.changes_nothing(12, restore, "zeroed");
-    assert!(machine.run(0, &format!("{restore} --allow-loss")).contains("Have other voters run"));
+    assert!(machine.run(0, &format!("{restore} --allow-loss")).contains("other voters have run"));
 
     let machine = Machine::with("dkron-damage");
     let (repair, condition) = ("raftlog repair meta-newer-zero --in-place", "do NOT start");

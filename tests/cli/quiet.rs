@@ -103,7 +103,7 @@ fn a_warning_of_data_loss_is_repeated_until_the_restored_node_has_run() {
     // Nothing shows how far a wiped node had got.
     case.run(0, "raftlog backup 01-json b.tar; rm 01-json/raft.redb");
     for arguments in ["restore b.tar 01-json --in-place --allow-loss", "verify 01-json"] {
-        case.says(arguments, 0, &["Have other voters run since the backup?", "vote twice"]);
+        case.says(arguments, 0, &["other voters have run since the backup", "vote twice"]);
     }
 }
 
@@ -134,7 +134,7 @@ fn doubts_about_a_layout_are_in_plain_words() {
     let fields = "is the term: the 1st field (7) or the 3rd field (1)";
     case.says("verify 04-postcard-purged", 3, &[fields]);
     case.says("migrate one-term new", 12, &["term and vote are both 1, so their order is unknown"]);
-    case.says("migrate 03-bincode new", 0, &["works until old entries are deleted"]);
+    case.says("migrate 03-bincode new", 0, &["has deleted old entries, it needs"]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::support::raftlog_commands;
 
 const MID: &str = "durability 0: a power cut can lose";
 const LOW: &str = "durability -1: a power cut can lose";
-const ASKS_ABOUT_VOTERS: &str = "Have other voters run since the backup?";
+const ASKS_ABOUT_VOTERS: &str = "other voters have run since the backup";
 
 /// The node `d` is a copy of this log.
 fn node(log: &str) -> Case {
@@ -163,7 +163,7 @@ fn only_a_log_that_has_lost_its_beginning_is_called_purged() {
 fn the_rollback_is_one_sentence_and_its_questions_follow() {
     let case = node("02-json");
     for (log, sentence) in
-        [("02-json", "works until old entries are deleted"), ("10-onebucket", "has not voted")]
+        [("02-json", "has deleted old entries, it needs"), ("10-onebucket", "has not voted")]
     {
         let plan = case.says(&format!("migrate {log} --dry-run"), 0, &[sentence, "--redb-layout"]);
         assert_eq!(plan.matches("add your answers").count(), 1, "{plan}");
@@ -176,7 +176,8 @@ fn the_rollback_is_one_sentence_and_its_questions_follow() {
 #[test]
 fn a_shared_file_is_refused_with_what_each_command_does_to_its_data() {
     let case = node("05-openraft-sm");
-    let wanted = ["d/node.redb also has", "(kv and sm_meta)", "to keep the other tables", "DROP"];
+    let wanted =
+        ["d/node.redb also has", "(kv and sm_meta)", "to keep the other tables", "accept the loss"];
     let refusal = case.says("migrate d --in-place", 12, &wanted);
     case.run(0, raftlog_commands(&refusal)[0]);
     assert!(case.path("d/state.redb").is_file());

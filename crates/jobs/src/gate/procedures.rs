@@ -54,25 +54,21 @@ pub(super) fn for_older_files(
     if is_backup && keeps_position(node, before, after, judged) {
         return vec![NOTHING_LOST.to_owned()];
     }
-    let (question, all, exception) = if is_backup {
+    let (danger, all) = if is_backup {
         (
-            "Have other voters run since the backup?",
-            "restore them all from backups of the same time",
-            "Start it as it is only if they have not, or if this node has not run since the backup",
+            "If both this node and other voters have run since the backup, do not start it with the restored files",
+            "restore all voters from backups of the same time",
         )
     } else {
         (
-            "Has it had contact with other voters since the reverted change?",
-            "revert them all",
-            "Start it as it is only if it has not",
+            "If this node has had contact with other voters since the change, do not start it with the old files",
+            "revert all voters",
         )
     };
-    let mut conditions = vec![
-        format!("{voters}{question} Then {all}, or let this node rejoin as a new member"),
-        format!(
-            "{exception}: otherwise it could vote twice, or help to elect a leader that is missing acknowledged writes"
-        ),
-    ];
+    let mut conditions = vec![format!(
+        "{voters}{danger}: it could vote twice, or help to elect a leader that is missing acknowledged \
+         writes. Instead, {all}, or let this node rejoin as a new member"
+    )];
     if nodes.clone().any(NodeState::has_named_groups) {
         conditions.push(COMPARE_GROUPS.to_owned());
     }
