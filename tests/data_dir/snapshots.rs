@@ -360,5 +360,5 @@ fn diff_reports_that_snapshots_are_not_compared() {
     let (code, out, err) = result_of(&raftlog(["diff", text(&node), text(&node)]));
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("not compared: snapshots stored outside the logs"), "{out}");
-    assert!(out.contains("does not store it: the commit index\n"), "{out}");
+    assert_eq!(out.lines().count(), 2, "{out}");
 }

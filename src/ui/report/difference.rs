@@ -5,11 +5,12 @@ use crate::model::{Findings, GroupId};
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, findings, words};
 
-/// The comparison of `a` and `b` as text.
+/// The comparison of `a` and `b` as text. It does not mention the fields that are `in_neither` store.
 pub(crate) fn text(
     a: &str,
     b: &str,
     difference: &Difference,
+    in_neither: &[&str],
     damage: &Findings,
     paint: Paint,
 ) -> String {
@@ -43,6 +44,7 @@ pub(crate) fn text(
         .not_comparable
         .iter()
         .map(String::as_str)
+        .filter(|field| !in_neither.contains(field))
         .partition(|field| *field == "snapshot");
     if !fields.is_empty() {
         let is_unconfirmed = fields.contains(&"state:term");
