@@ -236,7 +236,7 @@ fn finding_for(fault: StateFault, path: &Path) -> Finding {
         StateFault::Reset => {
             let what = "has no bytes, so the application will rebuild it from the log, without any keys \
                 that do not come from the log, such as a cluster id";
-            let rebuild = "Without one, start the application";
+            let rebuild = "If there is no copy, start the application";
             remark(path, what).as_severity(Severity::Warning).with_remedy(find_state(rebuild))
         }
         StateFault::Empty(purged) => {
@@ -260,8 +260,8 @@ fn missing(state: &StateStore, fastlog: &Path, is_log_purged: bool) -> Finding {
     let recorded_path = if state.is_certain { state.path.as_deref() } else { None };
     match recorded_path {
         Some(path) if !is_log_purged && state.kind == Some(StoreKind::Redb) => {
-            let rebuild = "Without one, create an empty file at that path, so that the application \
-                rebuilds the store from the log; that loses any keys that do not come from the log";
+            let rebuild = "If there is no copy, create an empty file at that path. The application then \
+                rebuilds the store from the log, which loses any keys that do not come from the log";
             remark(path, "is missing")
                 .as_severity(Severity::Warning)
                 .with_remedy(find_state(rebuild))
@@ -285,19 +285,20 @@ fn remark(path: &Path, what: &str) -> Finding {
 }
 
 fn unusable(path: &Path, what: &str, severity: Severity) -> Finding {
-    let rejoin = "Without one, let the node rejoin its cluster under a new id, or restore it from a \
+    let rejoin = "If there is no copy, let the node rejoin its cluster under a new id, or restore it from a \
         backup or from the old files of the conversion. If the node has several Raft groups, it may have \
         the only copy of one, so compare all nodes before you empty it";
     remark(path, what).as_severity(severity).with_remedy(find_state(rejoin))
 }
 
-/// The remedy for a missing or unusable store. `without_copy` is its last step, for an operator who has
-/// no current copy of the store.
+/// The remedy for a missing or unusable store. `without_copy` is the step for an operator who has no
+/// current copy of the store.
 fn find_state(without_copy: &str) -> Remedy {
-    let steps = format!(
-        "If the application now keeps its state elsewhere, move any old store out of the directory, \
-         and start the application, which records that. If it still uses this store, put its current \
-         copy back first. {without_copy}"
-    );
-    Remedy::from(Procedure::sentence("find-state", Loss::Nothing, &steps))
+    let steps = [
+        "Before you start the application, put the current copy of this store back",
+        without_copy,
+        "If the application now keeps its state elsewhere, skip those steps: move any old store out of \
+         the directory, and start the application",
+    ];
+    Remedy::from(Procedure::sentences("find-state", Loss::Nothing, steps))
 }

@@ -11,7 +11,7 @@ use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_di
 use crate::commands::verify::{Verify, failure};
 use crate::commands::{compact, compare};
 use crate::gate;
-use crate::model::Severity;
+use crate::model::{Code, Finding, Severity};
 use crate::store::servers::all;
 use crate::store::{Found, Level, journal};
 use crate::ui::deleted_files::Rescue;
@@ -509,6 +509,9 @@ fn steps_after_change(session: &Session, path: &Path, report: &Report) -> Vec<St
     }
     // A conversion has given its advice. Any other change may have set the node back.
     let is_routine = node.last_change().is_some_and(|last| last.journal.is_conversion());
+    if is_routine && report.findings.iter().any(prevents_start) {
+        return Vec::new();
+    }
     let conditions = node.conditions_of_start().iter();
     let mut steps: Vec<Step> =
         conditions.map(|say| Step { is_routine, ..Step::say(say).escaped() }).collect();
@@ -519,6 +522,11 @@ fn steps_after_change(session: &Session, path: &Path, report: &Report) -> Vec<St
         steps.push(later_writes::reminder(&script));
     }
     steps
+}
+
+fn prevents_start(finding: &Finding) -> bool {
+    let is_about_state = finding.code == Code::STATE_MISMATCH;
+    finding.is_error() || (is_about_state && finding.severity == Severity::Warning)
 }
 
 fn has_run_since_change(node: &Node, report: &Report) -> bool {
