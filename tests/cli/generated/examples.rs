@@ -75,10 +75,26 @@ fn each_manual_page_has_the_examples_of_the_help() {
         let name = format!("raftlog-{command}");
         let page = &pages[&format!("{}.1", name.trim_end_matches('-'))];
         let section = plain_section(page, "EXAMPLES").replace("*(Aq", "'");
-        let text = section.lines().skip(1).filter(|line| ![".nf", ".fi"].contains(line));
+        let text =
+            section.lines().skip(1).filter(|line| ![".nf", ".in 2n", ".in", ".fi"].contains(line));
         let in_page = Vec::from_iter(text.flat_map(str::split_whitespace));
         // `plain_section` removes all backslashes.
         let help = section_of(&command).replace('\\', "");
         assert_eq!(in_page, Vec::from_iter(help.split_whitespace()), "{name}");
+    }
+}
+
+#[test]
+fn the_examples_of_each_installed_page_fit_80_columns() {
+    let case = crate::support::case::Case::empty();
+    if !case.attempt("command -v man").status.success() {
+        return skipped_tests::skip("`man` is needed to format the pages");
+    }
+    for page in case.stdout(0, "raftlog man pages").lines() {
+        let shown = case.stdout(0, &format!("MANWIDTH=80 man -l {page}"));
+        let examples = shown.lines().skip_while(|line| *line != "EXAMPLES").skip(1);
+        for line in examples.take_while(|line| !line.starts_with(char::is_uppercase)) {
+            assert!(line.chars().count() <= 80, "{page}: {line}");
+        }
     }
 }

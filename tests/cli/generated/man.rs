@@ -197,11 +197,19 @@ fn exit_status() -> Roff {
 fn examples(command: &Command) -> Roff {
     let help = command.get_before_long_help().map(ToString::to_string).unwrap_or_default();
     let mut roff = Roff::new();
-    roff.control("SH", ["EXAMPLES"]).control("nf", []);
+    roff.control("SH", ["EXAMPLES"]);
+    let mut is_verbatim = false;
     for line in help.trim_end().lines().skip(1) {
-        roff.text([roman(line.strip_prefix("  ").unwrap_or(line))]);
+        // A command fits 80 columns only with the indent that it has in `--help`. Prose is filled.
+        let example = line.strip_prefix("  ");
+        if example.is_some() && !is_verbatim {
+            roff.control("nf", []).control("in", ["2n"]);
+        } else if example.is_none() && is_verbatim {
+            roff.control("in", []).control("fi", []);
+        }
+        is_verbatim = example.is_some();
+        roff.text([roman(example.unwrap_or(line))]);
     }
-    roff.control("fi", []);
     roff
 }
 
