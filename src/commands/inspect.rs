@@ -625,7 +625,8 @@ pub(super) fn stream(
     let exit = session.exit_after(written, exit);
     if !session.flags.messages.quiet {
         tell(&notes);
-        if hides_payloads && is_read && shown > 0 && !session.err.is_brief {
+        let wants_details = !session.err.is_brief || arguments.selection.index.is_some();
+        if hides_payloads && is_read && shown > 0 && wants_details {
             tell("note: to see the payloads, add --payload readable\n");
         }
         if let Some(states) = states.filter(|_| exit == Exit::Findings) {

@@ -60,6 +60,10 @@ pub fn run(session: &Session, arguments: &Restore) -> Result<Exit> {
     session.run("restore", |answer| restore_archive(session, arguments, answer))
 }
 
+fn is_missing(session: &Session, path: &Path) -> bool {
+    session.fs.metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+}
+
 fn restore_archive(
     session: &Session,
     arguments: &Restore,
@@ -111,6 +115,11 @@ fn restore_archive(
             let say = "to replace the files of this node, stop its server and run";
             failure.hints.insert(0, Step::both(say, context.rerun_with("--in-place")));
         } else {
+            if failure.kind == Kind::Refused && !has_archive && is_missing(session, path) {
+                failure.message =
+                    format!("{}: no such file. Also, {}", words::path(path), failure.message);
+                failure.hints = vec![Step::say("check the path of the archive")];
+            }
             let command =
                 |archive: &Path| context.replacing(&[(path, &[archive]), (dest, &[dest])]);
             if path.ends_with("latest") && session.fs.symlink_metadata(path).is_err() {

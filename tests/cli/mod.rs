@@ -18,5 +18,6 @@ mod quiet;
 mod remedies;
 mod signals;
 mod simulate;
+mod small_faults;
 mod steps;
 mod ten_logs;

@@ -317,8 +317,8 @@ impl<'c> Guess<'c> {
         }
     }
 
-    /// Whether the `value` of one of the [`PREPOSITIONS`] is a path. A word that begins like a format,
-    /// or differs from one by a letter, is more likely a misspelt one.
+    /// Whether the `value` of one of the [`PREPOSITIONS`] is a path. A word that begins like a format
+    /// and has no digit, or differs from a format by a letter, is more likely a misspelt format.
     fn is_path_after(&self, preposition: &str, value: &str) -> bool {
         let name = self.command.get_name();
         let has_target = Grammar::of(name).is_some_and(|grammar| grammar.target != Target::None);
@@ -326,8 +326,9 @@ impl<'c> Guess<'c> {
             return has_target && Path::new(value).exists();
         }
         let lower_case = value.to_lowercase();
+        let has_digit = value.contains(|letter: char| letter.is_ascii_digit());
         let is_like_format = Format::ALL.iter().map(|format| format.as_str()).any(|format| {
-            format.get(..3) == lower_case.get(..3)
+            (!has_digit && format.get(..3) == lower_case.get(..3))
                 || strsim::damerau_levenshtein(format, &lower_case) == 1
         });
         let is_word = value.starts_with(char::is_alphabetic) && !is_like_format;

@@ -71,7 +71,7 @@ impl Paint {
     /// Breaks the lines that are wider than the terminal between words, and indents their rest. The
     /// lines below a finding's message are kept: they are laid out already, and may be commands.
     pub(crate) fn folded(self, text: &str) -> String {
-        const INDENT: &str = "      ";
+        const INDENT: usize = 6;
         let Some(width) = self.width else { return text.to_owned() };
         let fold = |line: &str| {
             let rest = line.trim_start_matches(' ');
@@ -80,10 +80,10 @@ impl Paint {
             if is_laid_out || textwrap::core::display_width(line) <= width {
                 return line.to_owned();
             }
-            let further = if own.len() < INDENT.len() { INDENT } else { own };
+            let further = " ".repeat(value_column(line).unwrap_or(own.len()).max(INDENT));
             textwrap::fill(
                 rest,
-                words::between_words(width).initial_indent(own).subsequent_indent(further),
+                words::between_words(width).initial_indent(own).subsequent_indent(&further),
             )
         };
         text.split('\n').map(fold).collect::<Vec<_>>().join("\n")
@@ -132,6 +132,13 @@ impl Paint {
     fn paint(self, style: Style, text: impl Display) -> String {
         if self.colored { format!("{style}{text}{style:#}") } else { text.to_string() }
     }
+}
+
+/// The column at which the value begins, if `line` is an indented label and its value.
+fn value_column(line: &str) -> Option<usize> {
+    let (label, value) = line.strip_prefix("  ")?.trim_start().split_once("  ")?;
+    let column = line.len() - value.trim_start().len();
+    (label.starts_with(char::is_lowercase) && column <= findings::INDENT).then_some(column)
 }
 
 #[cfg(test)]

@@ -27,7 +27,9 @@ impl Report<'_> {
         let source = match load.rate_source {
             RateSource::Given => "",
             RateSource::Peak => " (your peak)",
-            _ => " (see --rate)",
+            _ => {
+                ", an assumed rate. The entries lost depend on it, so give your node's with --rate"
+            }
         };
         let mut sentences = vec![
             format!(
