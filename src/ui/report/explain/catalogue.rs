@@ -425,10 +425,10 @@ pub(super) const CONCEPTS: &[Concept] = &[
         related: "",
     },
     Concept {
-        name: "not-read",
-        title: "not read",
-        aliases: "not stored, not confirmed, unknown",
-        parts: &[Text(TERMS, "not read")],
+        name: "unknown",
+        title: "unknown",
+        aliases: "not stored, not confirmed, not read",
+        parts: &[Text(TERMS, "unknown")],
         related: "layout",
     },
     Concept {

@@ -223,7 +223,8 @@ impl RecordedLayout {
              table of its layout, such as \"{}\"",
             refused.first()?.escape_ascii()
         );
-        let answer = "let the application use such names, or add --allow-loss stable-keys";
+        let answer = "change the application to name these keys TABLE/KEY, or add --allow-loss \
+            stable-keys to leave them out of the redb file";
         Some(Obstacle::question(cause, answer).omitting(Omission::Keys(refused.len() as u64)))
     }
 
@@ -253,7 +254,8 @@ impl RecordedLayout {
             cause += &format!(" ({AS_PURGE_MARK})");
         }
         let remedy = format!(
-            "let the application go on updating the {place} at each snapshot ({AS_PURGE_MARK})"
+            "change the application so that it still updates the {place} at each snapshot while it \
+                runs on FastLog ({AS_PURGE_MARK})"
         );
         let obstacle = Obstacle::new(RollbackRoute::Migrate, cause, &remedy);
         obstacles.push(obstacle.omitting(Omission::Snapshot));

@@ -49,8 +49,9 @@ impl Rewrite<'_> {
             && let Some(Value::Bytes(name)) = self.old_value(vote)
             && !name.is_empty()
         {
-            "the record has a name, but the application has given FastLog a number. If the name ends \
-             with that number, as in `node-3`, write `vote = \"skip 5, decimal\"`"
+            "redb stores the voted-for node as a name, but the application has given FastLog a \
+                number. If the name is a fixed prefix and that number, as in `node-3`, write `vote = \
+                \"skip 5, decimal\"` in the layout, where 5 is the length of the prefix"
         } else {
             "the layout has no encoding for it, or does not describe the other fields of its value"
         }
@@ -106,7 +107,10 @@ impl Update<'_> {
             return Err("the node has no such record yet, and the layout lists it as `incomplete`");
         }
         if matches!(of, Type::Bytes(_)) && self.was_guessed_from_zeros(record) {
-            return Err("the old file had only zeros there, which show no encoding");
+            return Err(
+                "the old file had only zeros there, so raftlog cannot tell how the value is \
+                encoded",
+            );
         }
         if old.is_some_and(|old| may_have_checksum(record, old)) {
             return Err("the record may have a checksum");
