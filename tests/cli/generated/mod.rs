@@ -145,7 +145,7 @@ fn pages_have_all_sections_and_nothing_after_the_last() {
             let lacks_text = pair[0].starts_with("\\fB\\-") && pair[1].is_empty();
             assert!(!lacks_text, "{name}: no text for {}", pair[0]);
         }
-        assert!(text.contains(".SH EXAMPLES\n.nf\nraftlog "), "{name}");
+        assert!(text.contains(".SH EXAMPLES\n.nf\n.in 2n\nraftlog "), "{name}");
         let last = text.lines().last().expect("a line");
         assert!(last.starts_with('v') && last.len() < 12, "{name} ends with {last:?}");
     }
