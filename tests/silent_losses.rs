@@ -221,10 +221,10 @@ fn a_search_by_kind_admits_that_it_cannot_read_the_kinds() {
     let case = Case::empty();
     write_plain_log(&case);
     let said = case.attempt("raftlog dump raft.redb --kind noop").stderr;
-    assert!(String::from_utf8_lossy(&said).contains("cannot read the kinds"));
+    assert!(String::from_utf8_lossy(&said).contains("cannot decode the entry types"));
     let decoded = fixtures().join("rust-app/raft.redb");
     let said = case.run(0, &format!("raftlog dump '{}' --kind noop", decoded.display()));
-    assert!(!said.contains("cannot read the kinds"), "{said}");
+    assert!(!said.contains("cannot decode the entry types"), "{said}");
 }
 
 #[test]

@@ -97,7 +97,7 @@ fn no_step_leaves_out_the_learner_of_a_single_group() {
         "for n in 1 2; do mkdir m$n; raftlog migrate n$n m$n/log --to fastlog --group 1; done",
     );
     for voters in ["", "--voters 3"] {
-        let wanted = ["leave out no node", "--members-template"];
+        let wanted = ["pass every surviving node", "--members-template"];
         case.says(&format!("recover m1 m2 {voters}"), REFUSED, &wanted);
     }
     give(&case, "[nodes]\nm1 = 1\nm2 = 2\n[groups.1]\nvoters = [1, 4, 5]\nlearners = [2]\n");

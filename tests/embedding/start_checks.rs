@@ -75,7 +75,7 @@ fn a_mistyped_target_does_not_convert_the_redb_log_of_a_used_fastlog_again() {
     case.run(0, "mkdir trial && raftlog migrate node/log.redb trial/log --to fastlog");
     lead(&mut block_on(builder(&case, "trial/log").open()).unwrap(), 2, 10);
     let report = case.out("migrate trial/log --to fastlog --in-place --json");
-    assert!(report.contains("retire the redb file"), "{report}");
+    assert!(report.contains("replace the redb file"), "{report}");
 
     case.run(0, "mv trial/log node/log.redb.fastlog");
     case.raftlog(12, "migrate node/log.redb log.redb.fastlog --to fastlog --in-place");

@@ -267,10 +267,10 @@ pub enum Refusal {
     },
     /// A new log would be beside a redb file, or beside the placeholder of another log.
     #[error(
-        "expected no other Raft log beside a new log, found the redb file or placeholder {}. If that \
-         is this node's log, correct the path, or convert it with `raftlog migrate DIR --to fastlog \
-         --in-place`: with an empty log the node could vote twice. If it is not, pass it to \
-         `Options::beside`, or add `beside_other_logs`",
+        "expected no other Raft log beside a new log, found the redb file or placeholder {}. With an \
+         empty log the node could vote twice. If that file is this node's log, correct the path, or \
+         convert it with `raftlog migrate DIR --to fastlog --in-place`. If it is unrelated, allow that \
+         file with `Options::beside`, or all such files with `Options::beside_other_logs`",
         found.display()
     )]
     OtherLog {
@@ -279,9 +279,10 @@ pub enum Refusal {
     },
     /// The redb file from which the log was converted is still beside it.
     #[error(
-        "expected a placeholder at {}, but the old build could still start on that file, without the \
-         later writes and votes. Stop the node, and run `raftlog migrate DIR --to fastlog --in-place`, \
-         where DIR is its data directory. For a trial, move the FastLog to another directory",
+        "expected a placeholder at {}, but found the old log. The old build could still start on it, \
+         without the later writes and votes. Stop the node, and run `raftlog migrate DIR --to fastlog \
+         --in-place`, where DIR is its data directory. If the FastLog is only a test copy, move it to \
+         another directory",
         source_log.display()
     )]
     BesideSource {
@@ -290,9 +291,9 @@ pub enum Refusal {
     },
     /// The old log has moved to another FastLog, as its placeholder or the name of that FastLog shows.
     #[error(
-        "the old log has moved to {}. If that is this node's log, open it, or move it to the path \
-         that the application uses. If it is a second conversion of an outdated log, undo that \
-         conversion with raftlog's `revert`",
+        "the old log has moved to the FastLog {}, but the application opens another path. If that FastLog \
+         is this node's current log, open it, or move it to the path that the application uses. If it was \
+         made by converting an outdated log again, undo that conversion with raftlog's `revert`",
         fastlog.display()
     )]
     MovedElsewhere {

@@ -387,9 +387,9 @@ impl<'s> Checker<'s> {
         } else {
             (
                 Severity::Warning,
-                ". Unless the application derives the start of its log from its first entry, it looks \
-                 for entry 1 and fails to start, and the node must rejoin under a new id. If it does derive \
-                 it, `import_from` moves it to FastLog",
+                ". If the application takes the start of its log from the first stored entry, this is \
+                 harmless, and `import_from` can move the log to FastLog. Otherwise the application looks \
+                 for entry 1 and fails to start, and the node must rejoin under a new id",
             )
         };
         let message = format!(

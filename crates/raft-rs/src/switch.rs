@@ -432,9 +432,9 @@ fn is_compacted(store: &impl Storage) -> bool {
 /// The error for the `store` that does not return the snapshot of the group `id`. It ends with `risk`.
 fn missing_snapshot(store: &Path, id: &GroupId, risk: &str) -> Error {
     let what = format!(
-        "{} stays temporarily unavailable, {risk}. The node's log is unchanged. If the store is still loading \
-         the snapshot, let `open` wait for that. If it builds its snapshots on demand, add \
-         `.allow_missing_snapshot()` to the builder",
+        "the store keeps reporting {} as temporarily unavailable, {risk}. The node's log is unchanged. If \
+         the store loads the snapshot in the background, make your `open` function return only after it \
+         is loaded. If it builds its snapshots on demand, add `.allow_missing_snapshot()` to the builder",
         in_group(id, "the snapshot")
     );
     Error::Import { path: store.to_owned(), what }

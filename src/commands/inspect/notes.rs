@@ -21,8 +21,8 @@ pub fn search_notes(streamed: &Streamed) -> String {
     }
     if streamed.has_unknown_kinds {
         text.push_str(
-            "note: raftlog cannot read the kinds in this log, so --kind takes every entry for a \
-             command. Search the rows with --grep\n",
+            "note: raftlog cannot decode the entry types in this log, so --kind treats every entry as a \
+             command. Search the rows with --grep instead\n",
         );
     }
     if streamed.keyless > 0 {

@@ -37,7 +37,7 @@ pub(super) fn record(
         (session.out.good("done"), "records")
     };
     answer.text =
-        format!("{verdict}  {} {verb} the answers for its rollback\n", words::path(fastlog));
+        format!("{verdict}  {} {verb} these flags for a later rollback\n", words::path(fastlog));
     for note in rollback.iter().flat_map(|rollback| rollback.notes(!session.out.is_brief)) {
         answer.text += &detail("note", &note);
     }

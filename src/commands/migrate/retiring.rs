@@ -102,7 +102,8 @@ pub(super) fn step_after_copy(
     if !leaves_redb || !is_whole_file || !is_beside {
         return None;
     }
-    let say = "before the FastLog build starts, retire the redb file, unless that build imports it";
+    let say = "before you start on FastLog, replace the redb file with a placeholder, unless the \
+        application imports it";
     let flags = format!(" {} --to fastlog --in-place", quoted_path(target));
     Some(Step::both(say, location::command("migrate", &source.store, &flags)))
 }
@@ -117,8 +118,8 @@ pub(super) fn step_for_distant_source(session: &Session, fastlog: &OpenStore) ->
     {
         return None;
     }
-    let say =
-        "the redb build can still start. Unless this FastLog is a trial, retire the redb file";
+    let say = "the redb build can still start. Unless this FastLog is only a test copy, replace the redb file \
+         with a placeholder";
     let flags = format!(" {} --to fastlog --in-place", quoted_path(&files.fastlog));
     Some(Step::both(say, location::command("migrate", &old_log, &flags)))
 }

@@ -33,7 +33,8 @@ pub(super) fn add_hints(
         }
         Kind::Refused if !unread.guesses.is_empty() => {
             failure.hints = steps(
-                "compare each line under [guessed] with the application's source code. Delete the line if it is right, and otherwise correct its field",
+                "compare each line under [guessed] with the application's source code. If the guess is \
+                 wrong, correct its field. Then delete the line to mark it as checked",
             );
             if unread.absent_vote.is_some() && unread.guesses.len() == 1 {
                 let say = "if the application keeps its term and vote in another file, keep that \

@@ -41,7 +41,7 @@ fn text(recovery: &ShardedRecovery, paint: Paint) -> String {
     }
     if !recovery.without_members.is_empty() {
         text += &format!(
-            "lost   perhaps writes that only the lost voters had, in {} with unknown members\n",
+            "lost   possibly some writes, in {} with unknown members: any that only the lost voters had\n",
             groups(&recovery.without_members)
         );
     }

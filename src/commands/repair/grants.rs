@@ -13,7 +13,8 @@ use crate::ui::report::{Exit, Sources, findings, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 
-const NO_GRANT: &str = "there is no grant to withdraw, so nothing was changed";
+const NO_GRANT: &str = "no vote lets an old leader resume, so there is no grant to withdraw, and nothing \
+    was changed";
 const COMPARE: &str = "when you have done this on every node, pass all nodes to `raftlog compare`, and follow its \
     start order if it prints one";
 
@@ -50,9 +51,15 @@ pub(super) fn withdraw(
     } else if groups == 0 {
         NO_GRANT.to_owned()
     } else if dry_run {
-        format!("the grant will be withdrawn in {count}, which forces an election")
+        format!(
+            "the grant will be withdrawn in {count}: the term and the vote stay, but the old leader \
+            must win a new election"
+        )
     } else {
-        format!("the grant is withdrawn in {count}, which forces an election")
+        format!(
+            "the grant is withdrawn in {count}: the term and the vote stay, but the old leader must \
+            win a new election"
+        )
     };
     let verdict = if dry_run { session.out.strong("plan") } else { session.out.good("done") };
     answer.text = session.out.folded(&format!("{verdict}  {}: {what}\n", words::path(path)));

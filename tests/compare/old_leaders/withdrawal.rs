@@ -91,7 +91,7 @@ fn a_layout_says_where_the_flag_is_and_whether_the_entries_are_decoded() {
         case.says(&format!("{WITHDRAW} --redb-layout layout"), code, &[wanted]);
     };
     let flag = "granted = 'json committed'";
-    withdraw("", "", 3, "finds no flag");
+    withdraw("", "", 3, "cannot find the flag");
     withdraw("", flag, 3, "cannot decode its uncommitted entries");
     withdraw("codec = 'openraft-json'", flag, 0, "withdrawn in 1 group");
     let expected = Log { stores_commit: false, is_granted: false, ..LOG }.cluster(&[20]);

@@ -14,9 +14,9 @@ impl Group {
     pub fn start_as(&self, node_id: String, elects: bool) -> Result<(), Error> {
         let Some(rule) = self.resume_rule() else { return Ok(()) };
         if rule.types.lets_leader_resume && !elects {
-            let what = "a restarted leader must win an election, but `enable_elect` or `enable_tick` is \
-                off. Call `trigger().elect()` repeatedly for as long as the node knows no leader, even \
-                on a sole voter";
+            let what = "a restarted leader must win an election, but automatic elections are off. Turn on \
+                `enable_elect` and `enable_tick`, or call `trigger().elect()` repeatedly for as long as \
+                the node knows no leader, even in a single-node cluster";
             self.log.warning_of_elections.call_once(|| warn(self.path(), what));
         }
         let mut state = self.known_state()?;

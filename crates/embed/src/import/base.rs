@@ -74,8 +74,9 @@ impl Base {
         }
         if has_imported_store && node.needs_base() {
             let what = format!(
-                "this imported store has tables or keys that the FastLog lacks, but it may also have a \
-                 group that was removed since. Roll back with the raftlog tool. {ONLY_THE_LOG}"
+                "this imported store has tables or keys that the FastLog lacks, but an export from it \
+                 could bring back a Raft group that was removed after the import. Roll back with the \
+                 raftlog tool instead. {ONLY_THE_LOG}"
             );
             return Err(Error::Import { path, what });
         }

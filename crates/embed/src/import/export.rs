@@ -228,8 +228,9 @@ impl<A: Adapter> Export<A> {
         );
         if let Some(Base::Imported(base)) = &self.base {
             what += &format!(
-                ". Only if {} is not an earlier state of this log, move it out of the directory, and \
-                 put an empty file in its place; the export then lacks its other keys and tables",
+                ". The export started from {}, which must be the store that this log was imported from. \
+                 Only if that store belongs to another node or log, move it out of the directory, and put \
+                 an empty file in its place; the export then lacks that store's other keys and tables",
                 base.display()
             );
         }

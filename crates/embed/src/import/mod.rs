@@ -113,10 +113,10 @@ pub(crate) fn ensure_placeholder(settings: &Settings, old: &Path) -> Result<(), 
 /// The error for an old and a new log that both exist and differ.
 fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
     let what = format!(
-        "expected one log, but found a second log at {}, and they differ in {difference}. Verify \
-         their directory with the raftlog tool to see which log has writes that the other lacks, \
-         before you move either of them away. If raftlog cannot read one, compare the term and the \
-         last entry of each. If the node has run on the FastLog beside a redb log, {}",
+        "expected one log, but found a second log at {}, and they differ in {difference}. Do not move \
+         either log yet. Verify their directory with the raftlog tool to see which log has writes that \
+         the other lacks. If raftlog cannot read one, read the term and the last entry of each with the \
+         application. If the old log is a redb file, and the node has since run on the FastLog, {}",
         new.display(),
         upgrade_step(old, new)
     );

@@ -108,9 +108,9 @@ fn refuse_lossy_codec(settings: &Settings) -> Result<(), Error> {
     }
     Err(Error::Settings(format!(
         "{}: the codec {} reads `Some(None)` as `None`, so this node could apply a command differently \
-         from the nodes on the old store. If the old store has this codec too, add `.allow_lossy_codec()` \
-         to the builder. If not, import with the codec of the old store. A node that already runs on this \
-         codec keeps it, and needs that call too",
+         from the nodes on the old store. If the old store has this codec too, or this node already runs \
+         on it, add `.allow_lossy_codec()` to the builder. Otherwise import with the codec of the old \
+         store",
         settings.path.display(),
         settings.program.name
     )))

@@ -58,9 +58,9 @@ fn refuse_usable_old_log(settings: &Settings, files: &AppFiles) -> Result<(), Er
         return Ok(());
     }
     let what = format!(
-        "expected a placeholder at {}, but the old application could still start on that path, and vote \
-         twice. To retire the old log and keep this FastLog, {}. For a trial, move this FastLog to \
-         another directory",
+        "expected a placeholder at {}, but found the old log. The old application could still start on \
+         it, and vote twice. To disable the old log and keep this FastLog, {}. If this FastLog is only a \
+         test copy, move it to another directory",
         old_log.display(),
         upgrade_step(old_log, &settings.path)
     );

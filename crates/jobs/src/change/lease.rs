@@ -79,8 +79,10 @@ impl<'c> Lease<'c> {
                 return Err(StoreError::Refused {
                     path: file.to_owned(),
                     what: finding.facts.to_string(),
-                    next_step: "save the open file or stop that process, and repeat this command"
-                        .to_owned(),
+                    next_step:
+                        "to keep the writes of that process, follow the steps that `verify` prints \
+                        for this node. Otherwise stop the process. Then repeat this command"
+                            .to_owned(),
                 });
             }
         }

@@ -163,13 +163,14 @@ pub enum Error {
     )]
     OnlySnapshot { number: u64, command: String, groups: Vec<GroupId> },
     #[error(
-        "{} has not run to its end, so the old files may have the only copy of the writes after the damage",
+        "the script {} has not run to its end, so the old files may have the only copy of the writes that \
+         follow the damaged part of the log",
         .0.display()
     )]
     LaterWrites(PathBuf),
     #[error(
-        "change {0} could not save the writes after the damage in a script, so the old files may have \
-         their only copy"
+        "change {0} could not create a script to replay the writes that follow the damaged part of the \
+         log, so the old files may have their only copy"
     )]
     UnsavedWrites(u64),
 }

@@ -43,9 +43,9 @@ impl Conversion {
         migrate::refuse_wrong_answers(gate.fs.as_ref(), &rollback, log.into())?;
         let fastlog = &log.description.store;
         if !states_of(log.store.as_ref()).iter().all(|(_, state)| Answers::fit_into(state)) {
-            let what =
-                "this log has no place for answers, because its groups have notes of their own";
-            return Err(refused(fastlog, what, "give these flags to the rollback instead").into());
+            let what = "raftlog cannot save rollback flags in this FastLog, because their place holds the \
+                 metadata of another format";
+            return Err(refused(fastlog, what, "pass these flags again when you roll back").into());
         }
         let copy = lease.scratch(gate.dry_run)?;
         let actions = if gate.dry_run {

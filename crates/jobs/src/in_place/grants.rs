@@ -24,8 +24,8 @@ const CHANGING_MEMBERS: &str =
     "a change of members is pending, which only the old leader may be able to finish";
 const UNDECODED_ENTRIES: &str = "raftlog cannot decode its uncommitted entries, one of which may change the \
     members. If they are openraft's own, name their `codec` in a layout";
-const UNKNOWN_FLAG: &str = "raftlog finds no flag for a grant in the vote. If the application runs openraft, \
-    name that flag `granted` in a layout";
+const UNKNOWN_FLAG: &str = "raftlog cannot find the flag that marks the vote as granted by a majority. If \
+    the application runs openraft, name that flag `granted` in a layout";
 
 /// What has become of the grants of a node.
 #[derive(Debug)]

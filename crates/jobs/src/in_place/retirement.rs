@@ -103,8 +103,10 @@ impl<'r> Retirement<'r> {
         let durability = conversion.request.durability;
         if durability.is_some_and(|level| level != fastlog.default_durability().unwrap_or_default())
         {
-            let what = "this FastLog is kept, so it does not get another durability";
-            let next_step = "run the command without --durability, and then again with it";
+            let what = "this run keeps the existing FastLog and only replaces the redb file, so it cannot \
+                change the durability too";
+            let next_step = "first run the command without --durability. Then run it with --durability to \
+                change that setting";
             return Err(refused(&logs.fastlog, what, next_step).into());
         }
         let node = parent_of(old_log);
@@ -225,14 +227,14 @@ fn new_file<'c>(
     match state_machine {
         StateMachineIn::OldFileOr(split) if !accepts_loss => {
             let what = format!(
-                "this state machine may be outdated, because {} has other rows, and may have been \
-                 written since the conversion",
+                "this state machine may be outdated, because the copy in {} differs from it, and may have \
+                 been written since the conversion",
                 old_log.display()
             );
             let next_step = &format!(
-                "look up which file the application opens. If it opens {0}, add --allow-loss \
-                 other-tables. If it opens {1}, move {0} out of the directory, and name a new file \
-                 with --other-tables-to",
+                "check which file the application opens. If it opens {0}, add --allow-loss other-tables, \
+                 which gives up only the copy in {1}. If it opens {1}, move {0} out of the directory, and \
+                 add --other-tables-to NEW_FILE to save the copy in {1}",
                 split.display(),
                 old_log.display()
             );
@@ -251,8 +253,8 @@ fn new_file<'c>(
             file = file.filter(|file| !is_same_place(fs, file, split));
             if file.is_some() && !old.has_newer_vote() {
                 let what = "the conversion has already moved the state machine to this file";
-                let next_step = "omit --other-tables-to. If the application has never used this file, \
-                    move it out of the directory instead";
+                let next_step = "if the application uses this file, omit --other-tables-to. If it has \
+                    never used this file, move the file out of the directory, and run this command again";
                 return Err(refused(split, what, next_step).into());
             }
         }
@@ -265,8 +267,8 @@ fn new_file<'c>(
     }
     let path = old_log.to_owned();
     if old.has_newer_vote() {
-        let what =
-            "this file has a newer vote than the FastLog, so the application may still vote in it";
+        let what = "this file has a newer vote than the FastLog, so the application may still store its votes \
+             here";
         return Err(Refusal::NeedsFile { path, what, may_be_lost: false });
     }
     if *state_machine == StateMachineIn::OldFile && !accepts_loss {
@@ -304,12 +306,15 @@ fn about_votes(old: &OldFile<'_>, file: &Path) -> Option<String> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     if old.has_newer_vote() {
         return Some(format!(
-            "the redb file had the newer vote, which goes into the FastLog and also stays in {name}: \
-             an application that still votes in redb must open {name}"
+            "the redb file had the newer vote, which is copied to both the FastLog and the new file \
+             {name}. If the application still stores its term and vote in redb, it must open {name}"
         ));
     }
     old.may_have_records_in_use().then(|| {
-        format!("the term and the vote also stay in {name}, in case the application votes there")
+        format!(
+            "the term and the vote are also copied to {name}, in case the application still stores \
+            them in redb"
+        )
     })
 }
 
@@ -347,9 +352,9 @@ fn two_histories(logs: &TwoLogs, fastlog: &dyn Store) -> StoreError {
     let next_step = if has_run(fastlog) {
         format!(
             "do not delete either log. If there are other voters, let this node rejoin under a new id. \
-             A sole voter loses the writes that only the other log has, whichever log it keeps. To keep \
-             the FastLog, move {old_log} out of the directory. To keep the redb log, move {path} out, \
-             and run this command again"
+             Only if it is the sole voter, choose one log. The writes that only the other log has are \
+             then lost. To keep the FastLog, move {old_log} out of the directory. To keep the redb log \
+             and convert it anew, move {path} out, and run this command again"
         )
     } else {
         format!("move the unused {path} out of the directory, and run this command again")

@@ -266,11 +266,12 @@ impl Group {
         let Some(first) = state.bounds.map(IndexRange::first) else { return };
         if mark.index >= first {
             self.unfit_reason.get_or_insert_with(|| {
-                let mut reason = format!("the log was compacted up to {}, but begins at {first}", mark.index);
+                let mut reason =
+                    format!("the log was compacted up to {}, but begins at {first}", mark.index);
                 if Marks::of(&self.state).is_some_and(|marks| marks.library().is_some()) {
                     reason += &format!(
-                        ". If the application deletes its purged entries later, {USE_IMPORT_FROM}; that \
-                         call and `import_redb` leave them out"
+                        ". If the application marks entries as purged and deletes them only later, \
+                         {USE_IMPORT_FROM}; that call and `import_redb` skip the purged entries"
                     );
                 }
                 reason

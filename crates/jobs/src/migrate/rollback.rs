@@ -179,14 +179,16 @@ pub(super) fn forecast(
             return Ok(None);
         }
         let what =
-            "this is no conversion from redb, so it records no key for a rollback".to_owned();
-        let next_step = "omit --redb-key. To add a key to a converted node, use only --in-place";
+            "--redb-key does not apply to this conversion, because its source is not a redb file"
+                .to_owned();
+        let next_step = "omit --redb-key. To save a key name on a node that is already converted, use \
+            --redb-key with --in-place and no other flag";
         return Err(refusal(source, what, next_step));
     }
     let is_json = source.store.profile().schema == ValueCodec::JsonObject.as_str();
     if is_json && !request.redb.names_encoding() {
         let what = "the rows are JSON of the application's own type, and without a layout raftlog would \
-            keep only one member of each as the payload";
+            keep only one field of each row as the payload, and drop the others";
         let next_step =
             "check the layout that `inspect --layout` prints, and pass it to --redb-layout";
         return Err(refusal(source, what.to_owned(), next_step));

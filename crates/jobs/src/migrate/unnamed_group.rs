@@ -58,8 +58,9 @@ impl LeftOut {
             others.push("...".to_owned());
         }
         let note = format!(
-            "only the table {table} becomes a log, and not {}. If each table is a group, the FastLog lacks \
-             the entries and votes of the others: select the log with --redb-group-pattern {} instead",
+            "only the table {table} becomes a log; these tables do not: {}. If each table is a Raft \
+             group, the FastLog lacks the entries and votes of the others. To convert them all, select \
+             the log with --redb-group-pattern {} instead",
             others.join(", "),
             quoted(pattern.as_ref())
         );

@@ -236,14 +236,14 @@ fn check_old_file(
     let has_run = has_run(fastlog);
     let mut finding = if has_run {
         let found = format!(
-            "the application has run on {}, and does not start on that log until a placeholder has \
-             replaced this file",
+            "the application has run on {}, but will not start on it again until this old redb file is \
+             replaced with a placeholder, which blocks the old build",
             files.fastlog.display()
         );
         Finding::note(Code::HARMFUL_START, found).at(place_of(old_log))
     } else {
-        let found = "this FastLog is unused. Unless the application imports the redb log, it starts \
-            on this FastLog only after the redb file is retired";
+        let found = "this FastLog is unused. Unless the application imports the redb log, it starts on \
+            this FastLog only after a placeholder has replaced the redb file";
         Finding::note(Code::STRAY_FILES, found).at(place_of(&files.fastlog))
     };
     // An unused copy may be a trial, so its step matters only before a start.

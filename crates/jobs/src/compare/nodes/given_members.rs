@@ -148,8 +148,8 @@ fn refuse_other_members(recorded: &Membership, given: &[Server]) -> Result<(), S
         return Ok(());
     }
     Err(format!(
-        "the logs record the voters [{}] and the learners [{}], and the nodes act on these, so the file \
-         needs no lists for this group",
+        "the logs record the voters [{}] and the learners [{}], which the file cannot override: remove \
+         the lists of this group from the file",
         voters.join(", "),
         learners.join(", ")
     ))

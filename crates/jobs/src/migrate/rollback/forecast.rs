@@ -87,8 +87,11 @@ pub(crate) fn notes_about_unknown_rows(fs: &dyn Fs, opened: Input<'_>) -> Findin
     let obstacles =
         of_fastlog(fs, opened, &Request::to(Format::Redb), forecast).unwrap_or_default();
     let note = |Obstacle { cause, remedy, .. }| {
-        let found = format!("a rollback to redb needs an answer: {cause}");
-        let step = format!("Record the answer with `migrate DIR --in-place`: {remedy}");
+        let found = format!("a later rollback to redb needs more information: {cause}");
+        let step = format!(
+            "Save the following flags with `migrate DIR --in-place`, which does not \
+            convert the log again: {remedy}"
+        );
         Finding::note(Code::IMPOSSIBLE_STATE, found)
             .as_severity(Severity::Info)
             .with_remedy(Remedy::from(Procedure::sentence("answer-question", Loss::Nothing, &step)))

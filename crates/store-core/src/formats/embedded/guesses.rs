@@ -203,8 +203,9 @@ impl GroupLayout {
             format!("{} ({} -> {})", names.pattern(), key.redb_type().0, value.redb_type())
         });
         format!(
-            "; for an application on redb 2, also --redb-format 2. Unless its tables are {}, pass the \
-             layout of a node that was on redb to --redb-layout instead",
+            "; for an application on redb 2, also --redb-format 2. These flags assume that its tables are \
+             {}. If they differ, use --redb-layout instead, with the layout that `inspect --layout` \
+             prints for a redb file of this application",
             Vec::from_iter(described).join(", ")
         )
     }

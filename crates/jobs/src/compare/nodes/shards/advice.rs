@@ -115,8 +115,8 @@ impl Shards {
             .say("keep all nodes stopped, and back them up: only replicas that do not vote have the latest entries")
             .say("if you have later backups of the voters, restore them, and compare again")
             .say(&format!(
-                "otherwise have the application delete the replica of {}, which gives up the writes that only it \
-                 has, and compare again",
+                "otherwise give up the writes that exist only in the replica of {}: delete that replica \
+                 with the application's own tools, and compare again",
                 listed(&ahead)
             ));
         Some(steps.into())

@@ -167,9 +167,10 @@ impl Shards {
         let ShardedRecovery { empty, without_copy, steps, .. } = recovery;
         if !recovery.without_members.is_empty() {
             steps.push(format!(
-                "these steps assume {assumed_voters} voters in each group whose members are unknown. The \
-                 surviving logs of such a group are equal, so it is safe whatever their roles are. If all of \
-                 them are learners, it gets no leader, so go on without it"
+                "these steps assume {assumed_voters} voters in each group whose members are unknown. They \
+                 are safe whatever roles the replicas have, because the surviving logs of each such group \
+                 are equal. A group with only learners left gets no leader: continue without waiting for \
+                 that group"
             ));
         }
         steps.push("back up every remaining node before you start any of them".to_owned());

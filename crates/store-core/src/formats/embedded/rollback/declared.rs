@@ -110,10 +110,11 @@ impl Rollback<'_> {
         if !self.doubts_seen_keys(&note) || flags.is_empty() {
             return None;
         }
-        let cause = "an earlier release has recorded the keys of `redb_key` as those of the imported \
-            store, which is gone";
+        let cause = "the redb key names in this FastLog may be wrong: an earlier release of raftlog took \
+            them from the application's `redb_key` calls, and the imported store that could confirm them \
+            is gone";
         let answer = format!(
-            "put that store back, or compare these keys with the source of the application's redb \
+            "put that store back, or check these key names against the source of the application's redb \
              store, and add {}",
             flags.join(" ")
         );

@@ -156,7 +156,8 @@ fn without_indexes(obstacle: Obstacle) -> Obstacle {
     if obstacle.omission != Some(Omission::Snapshot) {
         return obstacle;
     }
-    let cause = "the file has no purge mark, so the log must continue the application's snapshot";
+    let cause = "the file does not record the last purged entry, so a rollback needs the application's \
+        snapshot to cover every purged entry";
     Obstacle { cause: cause.to_owned(), ..obstacle }
 }
 

@@ -172,8 +172,9 @@ impl LogLayout {
         Err(StoreError::Refused {
             path: Path::new(&file).to_owned(),
             what: format!("this layout still has guesses: {}", lines.join("; ")),
-            next_step: "compare each line under [guessed] with the application's source; delete the \
-                line if the guess is right, and otherwise correct the field below; then run this command again"
+            next_step: "compare each line under [guessed] with the application's source; if the guess is \
+                wrong, correct the field below; then delete the line to mark it as checked, and run this \
+                command again"
                 .to_owned(),
         })
     }
@@ -303,16 +304,17 @@ impl RecordedLayout {
                 record.fields.insert(Role::Commit, field);
                 printed.guessed.add_field(record, Role::Commit);
                 doubts.push(format!(
-                    "`commit` in the {} equals the last index. If the application stores its last \
-                     index there, write `last_index` for `commit`",
+                    "the field guessed as `commit` in the {} equals the last index. If the application \
+                     stores its last index there, rename `commit` to `last_index` in the layout",
                     record.words()
                 ));
             }
             if self.is_unknown(record) {
                 printed.guessed.add(&record.name(), ROLE, NO_ROLE.to_owned());
                 doubts.push(format!(
-                    "the {} has no role, so a rollback writes it back unchanged. That is wrong if the \
-                     application derives it from its log",
+                    "raftlog does not know what the {} means, so a rollback writes it back unchanged. \
+                     Check that the application does not derive it from its log, because it would then be \
+                     outdated",
                     record.words()
                 ));
             }

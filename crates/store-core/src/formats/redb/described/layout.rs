@@ -426,8 +426,10 @@ impl LogLayout {
         add_heading(&mut text, head, &format!("version = {}", self.version));
         if !self.guessed.is_empty() {
             let comment = [
-                "No command writes by a guess, so delete each line that the application's source confirms,".to_owned(),
-                "and otherwise correct its field below.".to_owned(),
+                "No command writes while guesses remain. Check each in the application's source."
+                    .to_owned(),
+                "If a guess is wrong, correct its field below. Delete each line once checked."
+                    .to_owned(),
             ];
             add_heading(&mut text, &comment, "[guessed]");
             add_lines(&mut text, self.guessed.lines(quoted));

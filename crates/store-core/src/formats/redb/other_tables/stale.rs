@@ -67,9 +67,10 @@ pub(super) fn question_about_unknown(names: &[Vec<u8>]) -> Obstacle {
     let cause =
         format!("the {records} {} may describe the log, and would be outdated", shown.join(", "));
     let answer = format!(
-        "add {} if {subject} unrelated to the log. Data that is derived from the log stays refused, unless \
-         the FastLog build keeps it up to date, in the state machine's file or as the stable key TABLE/KEY, \
-         or the application rolls back with `export_to`",
+        "add {} if {subject} unrelated to the log. raftlog cannot recompute data that is derived from the \
+         log. For such data, roll back with `export_to` in the application, or make the application keep \
+         the data up to date on FastLog: in the state machine's file, or in the FastLog as the stable key \
+         TABLE/KEY",
         flags.join(" ")
     );
     Obstacle { is_unknown_row: true, ..Obstacle::question(cause, &answer) }
