@@ -84,9 +84,10 @@ fn refusal(
             Failure::new(Kind::Refused, NoRestart::UnknownVoters.to_string()).hints(hints)
         }
         NoRecovery::NotNeededIfAllVote => {
-            let why = "no recovery is needed if all these nodes are voters in their groups. If one is a \
-                learner or was removed, it may have the latest writes: list the members in a file, and \
-                pass every surviving node to this command";
+            let why = "no recovery is needed if all these nodes are voters in their groups. But a \
+                learner or a removed replica may have writes that the surviving voters lack. If \
+                there is one, list the members in a file, and pass every surviving node to this \
+                command";
             let mut hints = compare::members::steps(session, &arguments.compare);
             if !steps.is_empty() {
                 hints.push(Step::say(

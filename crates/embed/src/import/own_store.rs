@@ -107,10 +107,10 @@ fn refuse_lossy_codec(settings: &Settings) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::Settings(format!(
-        "{}: the codec {} reads `Some(None)` as `None`, so this node could apply a command differently \
-         from the nodes on the old store. If the old store has this codec too, or this node already runs \
-         on it, add `.allow_lossy_codec()` to the builder. Otherwise import with the codec of the old \
-         store",
+        "{}: the codec {} reads `Some(None)` as `None`, so this node could apply a command \
+         differently from the nodes on the old store. If the old store has this codec too, or this \
+         node already runs on FastLog with this codec, add `.allow_lossy_codec()` to the builder. \
+         Otherwise import with the codec of the old store",
         settings.path.display(),
         settings.program.name
     )))

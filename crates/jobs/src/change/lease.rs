@@ -81,7 +81,8 @@ impl<'c> Lease<'c> {
                     what: finding.facts.to_string(),
                     next_step:
                         "to keep the writes of that process, follow the steps that `verify` prints \
-                        for this node. Otherwise stop the process. Then repeat this command"
+                         for this node. To give up those writes, stop the process. In both cases, \
+                         repeat this command afterwards"
                             .to_owned(),
                 });
             }
