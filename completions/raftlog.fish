@@ -39,19 +39,19 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Verify 
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "check" -d 'Verify stores or backups: find damage, and say what to do'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "migrate" -d 'Convert a log, such as redb to FastLog, and compare the copy'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "convert" -d 'Convert a log, such as redb to FastLog, and compare the copy'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rollback" -d 'Convert a node from FastLog back to redb, with every write'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rollback" -d 'Go back from FastLog to redb, keeping all writes made since'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink a log file that is mostly free space'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Back up a store or data directory into an archive'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Get a node back from a backup, without its later writes'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Check that two copies of one log are equal, in any formats'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Simulate crashes: what each durability level can lose'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a summary of a node, to run compare on another machine'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the nodes of a cluster, and show which can lead'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Recover a cluster that lost its quorum, or has new addresses'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a damaged node, or copy what is readable into a new store'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Copy a node as it was before an entry, or without one entry'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Check that the nodes of a cluster agree, and which can lead'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Get a leader after most nodes are lost, or have new addresses'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a node whose files are damaged, or save what is readable'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Undo an unwanted write: go back to before an entry, or skip it'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "apply" -d 'Install a result of repair, rewind, compact or migrate'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "revert" -d 'Restore the files that the last change to a node replaced'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "revert" -d 'Undo raftlog\'s last change, if the node has not run since'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "discard" -d 'Delete the old files that were kept for a rollback'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "export" -d 'Print keys or jobs as JSON, or as a script that restores them'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that converts the logs of a cluster, and back'
@@ -90,9 +90,6 @@ utf8\t'as text, or base64 if it is not text; etcd requests are decoded'
 auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
@@ -160,6 +157,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -205,9 +205,6 @@ utf8\t'as text, or base64 if it is not text; etcd requests are decoded'
 auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
@@ -275,6 +272,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -320,9 +320,6 @@ utf8\t'as text, or base64 if it is not text; etcd requests are decoded'
 auto\t'decoded if raftlog recognises the application, else base64 (text output shows JSON, text, and the text inside binary data); for etcd only the method, the key and the size of the value'
 readable\t'human-readable: decoded with values, or as text, also in JSON arrays of bytes'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
@@ -390,6 +387,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -428,9 +428,6 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l since -d 'Only 
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l until -d 'Only entries until this time, in the same syntax as --since' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l limit -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
@@ -505,6 +502,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -520,10 +520,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s v -l verbose -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l before -d 'Use the state just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
@@ -591,6 +589,8 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -603,10 +603,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s v -l verbose -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l before -d 'Use the state just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -672,6 +670,8 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -686,9 +686,6 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How
 full\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
@@ -755,6 +752,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -773,9 +773,6 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l level -d 'How 
 full\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'
@@ -842,6 +839,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -889,12 +889,7 @@ R135\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
 0\t''
 1\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
-new\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1019,6 +1014,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'The redb file of the state machine, whose data is also written into the target [default: the file that the FastLog records]' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-key -d 'The role of an application\'s key, for a rollback; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
+new\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1067,12 +1067,7 @@ R135\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l durability -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
 0\t''
 1\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
-new\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1197,6 +1192,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-from -d 'The redb file of the state machine, whose data is also written into the target [default: the file that the FastLog records]' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-key -d 'The role of an application\'s key, for a rollback; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
+new\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1221,7 +1221,6 @@ R113\t''
 R118\t''
 R135\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1345,6 +1344,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1365,7 +1365,6 @@ R113\t''
 R118\t''
 R135\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1452,6 +1451,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1471,7 +1471,6 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l copy-to -d 'F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l precopy-for -d 'For the scripts: while the server runs, only copy the large files for a later --copy-to DIR' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l from-copy -d 'Pack the copy that --copy-to has made of PATH; the server may be running again' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1537,6 +1536,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1570,7 +1570,6 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1636,6 +1635,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1656,9 +1656,6 @@ appended-at\t''
 snapshot\t''
 state\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1724,6 +1721,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1774,7 +1774,6 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:292:0, with the flags printed next to it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'Write each mode\'s recovered log into a new directory, and print commands that show its loss' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1840,6 +1839,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1854,7 +1854,6 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Sh
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l host -d 'The name of this machine in the steps of compare and recover [default: its host name]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'Output format' -r -f -a "json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -1919,6 +1918,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1930,7 +1930,6 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s h -l help -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l members-file -d 'For an application whose logs do not record its members: a file with the voters and learners' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -1996,6 +1995,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -2016,7 +2016,6 @@ vault\t''
 openbao\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l members-file -d 'For an application whose logs do not record its members: a file with the voters and learners' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -2103,15 +2102,16 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Prepare the node to keep: repair it if necessary, and write its new membership'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l copy-log -d 'For dqlite, after .reconfigure: copy the log of the first node to the others'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l copy-log -d 'For dqlite, after .reconfigure: copy the log of the first node to the others'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Where to write the result; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
@@ -2153,7 +2153,6 @@ badger\t''
 lmdb\t''
 dqlite\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -2219,6 +2218,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -2260,7 +2260,6 @@ stale-state-machine\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l member -d 'Id of the node, if its files do not record it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -2326,6 +2325,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -2363,7 +2363,6 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -2429,6 +2428,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -2459,7 +2459,6 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -2525,6 +2524,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -2555,7 +2555,6 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l output -d 'Output format' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
@@ -2621,6 +2620,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -2632,13 +2632,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s v -l verbose
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l prefix -d 'Only the keys that begin with this prefix' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l key -d 'Only this key' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l namespace -d 'Only this Kubernetes namespace and its objects; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'Use the state just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l base -d 'A backup or a saved snapshot with missing entries or an earlier state; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'Output format' -r -f -a "json\t'One JSON document'
 script\t'A POSIX script that restores the keys'"
@@ -2704,6 +2701,9 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l namespace -d 'Only this Kubernetes namespace and its objects; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l revision -d 'Use this revision in the history of etcd\'s store or snapshot' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -f -a "(__fish_complete_directories)"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
