@@ -49,7 +49,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('rewind', 'rewind', [CompletionResultType]::ParameterValue, 'Undo an unwanted write: go back to before an entry, or skip it')
             [CompletionResult]::new('apply', 'apply', [CompletionResultType]::ParameterValue, 'Install a result of repair, rewind, compact or migrate')
             [CompletionResult]::new('revert', 'revert', [CompletionResultType]::ParameterValue, 'Undo raftlog''s last change, if the node has not run since')
-            [CompletionResult]::new('discard', 'discard', [CompletionResultType]::ParameterValue, 'Delete the old files that were kept for a rollback')
+            [CompletionResult]::new('discard', 'discard', [CompletionResultType]::ParameterValue, 'Delete the old files that a change has kept for revert')
             [CompletionResult]::new('export', 'export', [CompletionResultType]::ParameterValue, 'Print keys or jobs as JSON, or as a script that restores them')
             [CompletionResult]::new('runbook', 'runbook', [CompletionResultType]::ParameterValue, 'Print a script that converts the logs of a cluster, and back')
             [CompletionResult]::new('bench', 'bench', [CompletionResultType]::ParameterValue, 'Measure log engines and commands on this machine')

@@ -46,7 +46,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand rewind 'Undo an unwanted write: go back to before an entry, or skip it'
             cand apply 'Install a result of repair, rewind, compact or migrate'
             cand revert 'Undo raftlog''s last change, if the node has not run since'
-            cand discard 'Delete the old files that were kept for a rollback'
+            cand discard 'Delete the old files that a change has kept for revert'
             cand export 'Print keys or jobs as JSON, or as a script that restores them'
             cand runbook 'Print a script that converts the logs of a cluster, and back'
             cand bench 'Measure log engines and commands on this machine'

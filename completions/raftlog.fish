@@ -52,7 +52,7 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a n
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Undo an unwanted write: go back to before an entry, or skip it'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "apply" -d 'Install a result of repair, rewind, compact or migrate'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "revert" -d 'Undo raftlog\'s last change, if the node has not run since'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "discard" -d 'Delete the old files that were kept for a rollback'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "discard" -d 'Delete the old files that a change has kept for revert'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "export" -d 'Print keys or jobs as JSON, or as a script that restores them'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that converts the logs of a cluster, and back'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "bench" -d 'Measure log engines and commands on this machine'

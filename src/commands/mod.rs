@@ -140,7 +140,7 @@ enum Command {
     /// It puts back the files that the change replaced, so it would lose any later writes. For a
     /// node that has run on FastLog, use rollback.
     Revert(revert::Revert),
-    /// Delete the old files that were kept for a rollback
+    /// Delete the old files that a change has kept for revert
     Discard(discard::Discard),
     /// Print keys or jobs as JSON, or as a script that restores them
     Export(export::Export),

@@ -107,6 +107,6 @@ pub fn step_for_unfinished(path: &Path, count: usize, bytes: u64) -> Step {
 }
 
 pub fn step_for_old_files(path: &Path) -> Step {
-    let say = "old files are kept for a rollback; when the server is healthy, remove them with";
+    let say = "old files are kept for revert; when the server is healthy, remove them with";
     Step::both(say, location::command("discard", path, ""))
 }
