@@ -79,3 +79,27 @@ fn the_line_that_a_refused_rollback_offers_can_be_pasted_into_the_layout_file() 
         );
     }
 }
+
+#[test]
+fn the_keys_of_the_log_are_not_listed_among_the_rows_that_would_be_lost() {
+    let case = Case::empty();
+    let database = redb::Database::create(case.path("raft.redb")).unwrap();
+    let writing = database.begin_write().unwrap();
+    let mut entries = writing.open_table(redb::TableDefinition::<u64, &str>::new("ops")).unwrap();
+    entries.insert(1, r#"{"term":2,"op":"put"}"#).unwrap();
+    let mut settings =
+        writing.open_table(redb::TableDefinition::<&str, &str>::new("settings")).unwrap();
+    settings.insert("epoch", "2").unwrap();
+    settings.insert("owner", "ann").unwrap();
+    drop((entries, settings));
+    writing.commit().unwrap();
+    drop(database);
+    let layout = r#"
+        version = 1
+        log = { table = "ops", key = "{index}", term = "json term" }
+        record = [{ table = "settings", key = "epoch", current_term = "decimal" }]
+    "#;
+    fs::write(case.path("raft.layout"), layout).unwrap();
+    let command = "migrate raft.redb new --to fastlog --redb-layout raft.layout";
+    case.says(command, 12, &["settings (1 row)"]);
+}

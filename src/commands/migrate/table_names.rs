@@ -20,7 +20,7 @@ pub(super) fn add_lost(plan: &mut Plan, fs: &dyn Fs, source: &OpenStore) {
         let tables = source.store.other_contents().into_iter();
         let tables = tables.enumerate().map(|(at, (name, rows))| {
             let mut keys = match source.store.files() {
-                [file] if at < NAMES_MAX => first_keys(fs, &file.path, &name, KEYS_MAX),
+                [file] if at < NAMES_MAX => first_keys(fs, &file.path, &name, rows, KEYS_MAX),
                 _ => Vec::new(),
             };
             if keys.len() == KEYS_MAX && rows > KEYS_MAX as u64 {

@@ -426,7 +426,7 @@ impl LogLayout {
         add_heading(&mut text, head, &format!("version = {}", self.version));
         if !self.guessed.is_empty() {
             let comment = [
-                "No command writes while guesses remain. Check each in the application's source."
+                "This file is refused for writing while it has guesses. Check each in the source."
                     .to_owned(),
                 "If a guess is wrong, correct its field below. Delete each line once checked."
                     .to_owned(),

@@ -11,10 +11,14 @@ use raftlog_vfs::Fs;
 const KEY_BYTES_MAX: usize = 32;
 
 /// Up to `count` keys of the table `name` in the redb file at `path`, as far as they can be read.
-pub fn first_keys(fs: &dyn Fs, path: &Path, name: &str, count: usize) -> Vec<String> {
+/// Returns none unless the table has exactly `rows` rows, because some of its keys are otherwise the log's.
+pub fn first_keys(fs: &dyn Fs, path: &Path, name: &str, rows: u64, count: usize) -> Vec<String> {
     let mut keys = Vec::new();
     let Ok(file) = RedbFile::open(fs, path) else { return keys };
     let Some(table) = file.tables.iter().find(|table| table.name == name) else { return keys };
+    if table.definition.rows != rows {
+        return keys;
+    }
     let key_type = TableTypes::of(table).key;
     // An error is the only way to stop, and damage is for the check of the source to report.
     let _stopped = file.rows(table, &mut |key, _| {
