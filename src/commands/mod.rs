@@ -100,9 +100,10 @@ enum Command {
     Backup(backup::Backup),
     /// Get a node back from a backup, without its later writes
     ///
-    /// Choose it if the files are lost. It verifies the archive, and then writes the files into a
-    /// new directory, or with --in-place into the node. If the files are only damaged, repair
-    /// usually keeps more.
+    /// Choose it if a single-node cluster, or every node of a cluster, has lost its files. One node
+    /// of a running cluster must rejoin instead, or it could vote twice. If the files are only
+    /// damaged, repair usually keeps more. It verifies the archive, and then writes the files into a
+    /// new directory, or with --in-place into the node.
     Restore(restore::Restore),
     /// Check that two copies of one log are equal, in any formats
     ///
@@ -120,8 +121,8 @@ enum Command {
     Compare(compare::Arguments),
     /// Get a leader after most nodes are lost, or have new addresses
     ///
-    /// Choose it if compare shows that the remaining nodes cannot elect a leader. For one damaged
-    /// node, use repair.
+    /// Choose it only if a majority of the voters is lost for good, or if the addresses have
+    /// changed. Writes that only the lost nodes had are lost. For one damaged node, use repair.
     Recover(recover::Recover),
     /// Fix a node whose files are damaged, or save what is readable
     ///

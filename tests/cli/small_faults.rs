@@ -20,6 +20,9 @@ fn a_target_that_begins_like_a_format_gets_a_corrected_command() {
     let printed = case.says("migrate --from 02-json --to fast2", 2, &[]);
     case.run(0, raftlog_commands(&printed)[0]);
     assert!(case.path("fast2").is_dir());
+
+    let printed = case.says("migrate fast2 --to redb-2", 2, &[]);
+    assert!(raftlog_commands(&printed).iter().all(|command| !command.contains("--to fastlog")));
 }
 
 #[test]

@@ -236,7 +236,7 @@ fn finding_for(fault: StateFault, path: &Path) -> Finding {
         StateFault::Reset => {
             let what = "has no bytes, so the application will rebuild it from the log, without any keys \
                 that do not come from the log, such as a cluster id";
-            let rebuild = "If there is no copy, start the application";
+            let rebuild = "Otherwise, if there is no current copy, start the application";
             remark(path, what).as_severity(Severity::Warning).with_remedy(find_state(rebuild))
         }
         StateFault::Empty(purged) => {
@@ -260,8 +260,9 @@ fn missing(state: &StateStore, fastlog: &Path, is_log_purged: bool) -> Finding {
     let recorded_path = if state.is_certain { state.path.as_deref() } else { None };
     match recorded_path {
         Some(path) if !is_log_purged && state.kind == Some(StoreKind::Redb) => {
-            let rebuild = "If there is no copy, create an empty file at that path. The application then \
-                rebuilds the store from the log, which loses any keys that do not come from the log";
+            let rebuild = "Otherwise, if there is no current copy, create an empty file at that \
+                path. The application then rebuilds the store from the log, which loses any keys \
+                that do not come from the log";
             remark(path, "is missing")
                 .as_severity(Severity::Warning)
                 .with_remedy(find_state(rebuild))
@@ -285,9 +286,10 @@ fn remark(path: &Path, what: &str) -> Finding {
 }
 
 fn unusable(path: &Path, what: &str, severity: Severity) -> Finding {
-    let rejoin = "If there is no copy, let the node rejoin its cluster under a new id, or restore it from a \
-        backup or from the old files of the conversion. If the node has several Raft groups, it may have \
-        the only copy of one, so compare all nodes before you empty it";
+    let rejoin = "Otherwise, if there is no current copy, let the node rejoin its cluster under a \
+        new id, or restore it from a backup or from the old files of the conversion. If the node \
+        has several Raft groups, it may have the only copy of one, so compare all nodes before you \
+        empty it";
     remark(path, what).as_severity(severity).with_remedy(find_state(rejoin))
 }
 
@@ -296,9 +298,9 @@ fn unusable(path: &Path, what: &str, severity: Severity) -> Finding {
 fn find_state(without_copy: &str) -> Remedy {
     let steps = [
         "Before you start the application, put the current copy of this store back",
+        "If the application now keeps its state elsewhere, only move any old store out of the \
+         directory, and start the application",
         without_copy,
-        "If the application now keeps its state elsewhere, skip those steps: move any old store out of \
-         the directory, and start the application",
     ];
     Remedy::from(Procedure::sentences("find-state", Loss::Nothing, steps))
 }

@@ -317,8 +317,8 @@ impl<'c> Guess<'c> {
         }
     }
 
-    /// Whether the `value` of one of the [`PREPOSITIONS`] is a path. A word that begins like a format
-    /// and has no digit, or differs from a format by a letter, is more likely a misspelt format.
+    /// Whether the `value` of one of the [`PREPOSITIONS`] is a path. A word is more likely a misspelt
+    /// format if it begins with one, begins like one and has no digit, or differs from one by a letter.
     fn is_path_after(&self, preposition: &str, value: &str) -> bool {
         let name = self.command.get_name();
         let has_target = Grammar::of(name).is_some_and(|grammar| grammar.target != Target::None);
@@ -328,7 +328,8 @@ impl<'c> Guess<'c> {
         let lower_case = value.to_lowercase();
         let has_digit = value.contains(|letter: char| letter.is_ascii_digit());
         let is_like_format = Format::ALL.iter().map(|format| format.as_str()).any(|format| {
-            (!has_digit && format.get(..3) == lower_case.get(..3))
+            lower_case.starts_with(format)
+                || (!has_digit && format.get(..3) == lower_case.get(..3))
                 || strsim::damerau_levenshtein(format, &lower_case) == 1
         });
         let is_word = value.starts_with(char::is_alphabetic) && !is_like_format;

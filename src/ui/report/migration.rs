@@ -112,7 +112,8 @@ pub(crate) fn losses_text(plan: &Plan, paint: Paint) -> String {
 }
 
 fn state_key_words(count: u64) -> String {
-    words::count(count, "state key", "state keys") + " (such as the vote)"
+    let explanation = if count == 0 { "" } else { " (such as the vote)" };
+    words::count(count, "state key", "state keys") + explanation
 }
 
 fn group_words(group: &GroupPlan) -> String {

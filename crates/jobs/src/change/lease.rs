@@ -80,9 +80,9 @@ impl<'c> Lease<'c> {
                     path: file.to_owned(),
                     what: finding.facts.to_string(),
                     next_step:
-                        "to keep the writes of that process, follow the steps that `verify` prints \
-                         for this node. To give up those writes, stop the process. In both cases, \
-                         repeat this command afterwards"
+                        "do not stop that process yet, because it may have the only copy of this \
+                         file. Follow the steps that `verify` prints for this node, and then \
+                         repeat this command"
                             .to_owned(),
                 });
             }
