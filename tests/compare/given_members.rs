@@ -206,7 +206,11 @@ fn a_learner_that_is_copied_last_is_no_alarm() {
     let case = cluster("live-learner");
     case.says("compare --live n1 n2 n3 n4", 0, &["ok"]);
     // In stopped nodes, the same files show that the voters have lost committed entries.
-    case.says("compare n1 n2 n3 n4", 1, &["AT RISK", "delete the replica of group 1 on n4"]);
+    case.says(
+        "compare n1 n2 n3 n4",
+        1,
+        &["AT RISK", "the replica of group 1 on n4: delete that replica"],
+    );
 }
 
 #[test]
@@ -217,7 +221,7 @@ fn a_restored_group_whose_newest_replica_may_not_vote_is_not_ok() {
     case.run(0, "for n in 1 2 3 4; do raftlog backup n$n $n.tar; rm -r n$n; mkdir n$n; done");
     case.run(0, "for n in 1 2 3 4; do raftlog restore $n.tar n$n --in-place; done");
     case.says(compare, 3, &["most recent log of group 1", "--members-file"]);
-    let wanted = ["delete the replica of group 1 on n4"];
+    let wanted = ["the replica of group 1 on n4: delete that replica"];
     case.says(&format!("{compare} --members-file m.toml"), 1, &wanted);
 }
 

@@ -235,9 +235,8 @@ fn a_dump_has_no_empty_columns_and_leads_to_the_payloads() {
     let (table, note) = case.raftlog(0, "dump msgpack --index 12");
     let headings = table.lines().nth(1).expect("headings").split_whitespace();
     assert_eq!(Vec::from_iter(headings), ["index", "term", "kind", "size"]);
-    assert_eq!(note, "");
-    let (_, notes) = case.raftlog(0, "dump msgpack --index 12 -v");
-    let (_, flag) = notes.lines().find_map(|line| line.split_once("add ")).expect("a note");
+    assert_eq!(case.raftlog(0, "dump msgpack").1, "");
+    let (_, flag) = note.lines().find_map(|line| line.split_once("add ")).expect("a note");
     let (table, note) = case.raftlog(0, &format!("dump msgpack --index 12 {flag}"));
     assert!(table.contains("key12") && note == SECRETS_NOTE, "{table}{note}");
 }

@@ -405,9 +405,9 @@ fn a_later_layout_may_not_read_another_term_or_vote_than_the_file_has_shown() {
 fn an_edited_layout_is_recorded_by_the_same_command() {
     let life = voted_on_fastlog();
     let answer = "migrate n --in-place --redb-layout true.layout";
-    life.case.says(answer, 0, &["records the answers"]);
+    life.case.says(answer, 0, &["records these flags"]);
     life.case.says(answer, 0, &["nothing was changed"]);
     let mark = "[[record]]\ntable = 'meta'\nkey = 'purged'\npurged = 'u64le'\n";
     fs::write(life.case.path("true.layout"), life.style.layout() + mark).unwrap();
-    life.case.says(answer, 0, &["records the answers"]);
+    life.case.says(answer, 0, &["records these flags"]);
 }

@@ -85,7 +85,10 @@ fn the_layout_of_a_young_node_has_all_its_groups() {
 fn a_plan_for_one_table_names_the_groups_that_it_leaves_out() {
     let plan = young_node().report(0, &format!("{CONVERT} --redb-logs-table raft_log_1 --dry-run"));
     let plan = plan["result"].to_string();
-    assert!(plan.contains("not raft_log_2, raft_log_3") && plan.contains("raft_log_{}"), "{plan}");
+    assert!(
+        plan.contains("do not: raft_log_2, raft_log_3") && plan.contains("raft_log_{}"),
+        "{plan}"
+    );
     let command = format!("{CONVERT} --redb-logs-table raft_log_1 --dry-run");
     young_node().says(&command, 0, &["leaves out 2 other logs"]);
     young_node().says(&format!("{CONVERT} --dry-run"), 0, &["loses nothing"]);
@@ -102,7 +105,7 @@ fn groups_without_a_number_are_not_hidden_either() {
     fs::create_dir(case.path("n")).unwrap();
     contents.write(&case.path("n/raft.redb"));
     let one_table = format!("{CONVERT} --redb-logs-table raft_log_eu --dry-run");
-    case.says(&one_table, 0, &["not raft_log_us", "leaves out 1 other log"]);
+    case.says(&one_table, 0, &["do not: raft_log_us", "leaves out 1 other log"]);
     let all = "migrate n new --to fastlog --redb-group-pattern raft_log_{} --dry-run";
     case.says(all, 0, &["loses nothing"]);
     case.says(&format!("{all} --group eu"), 0, &["leaves out 1 other log"]);

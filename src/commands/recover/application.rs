@@ -74,7 +74,7 @@ fn refusal(
             };
             let mut hints = vec![Step::both(say, command)];
             if !comparison.is_sharded() {
-                hints.push(Step::say("otherwise give the members, and leave out no node: a learner may have the latest writes"));
+                hints.push(Step::say("otherwise give the members, and pass every surviving node: a learner may have the latest writes"));
                 hints.extend(compare::members::steps(session, &arguments.compare));
             }
             if !steps.is_empty() {

@@ -58,5 +58,9 @@ fn the_unacknowledged_end_of_a_backup_needs_no_attention() {
 fn a_moved_node_may_start() {
     let case = census("vault-later");
     case.run(0, "raftlog backup n1 b.tar; mkdir new");
-    case.says("restore b.tar new --in-place", 0, &["or if this node has not run since the backup"]);
+    case.says(
+        "restore b.tar new --in-place",
+        0,
+        &["If both this node and other voters have run since the backup"],
+    );
 }
