@@ -114,8 +114,9 @@ impl Scope {
         let may_have_state = !self.log_only || !log.other_contents().is_empty();
         if !may_have_state && !self.left_out.is_empty() && has_no_snapshot_of_start(log) {
             let found = "the log is purged of its oldest entries, and this backup leaves out the \
-                files beside it, so the node cannot start from this backup. Back up the whole data \
-                directory. Add --alone only if the application's state is backed up separately";
+                files beside it, so the node cannot start from this backup. It needs a backup of \
+                the whole data directory. Add --alone only if the application's state is backed up \
+                separately";
             return Some(
                 Finding::note(Code::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Warning),
             );

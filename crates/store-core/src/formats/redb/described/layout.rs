@@ -428,7 +428,7 @@ impl LogLayout {
             let comment = [
                 "This file is refused for writing while it has guesses. Check each in the source."
                     .to_owned(),
-                "If a guess is wrong, correct its field below. Delete each line once checked."
+                "If a guess is wrong, correct its field below. Once checked, delete its line."
                     .to_owned(),
             ];
             add_heading(&mut text, &comment, "[guessed]");
