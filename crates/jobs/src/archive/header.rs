@@ -41,7 +41,7 @@ pub struct Member {
     pub size_bytes: u64,
     /// Permission bits, `0o7777` at most.
     pub mode: u32,
-    /// Modification time, in whole seconds since 1970. raftlog writes at most [`MTIME_S_MAX`], but
+    /// Modification time, in whole seconds since 1970. raftlog writes at most `MTIME_S_MAX`, but
     /// an archive from another program may hold a later time.
     pub mtime_s: u64,
 }

@@ -85,7 +85,7 @@ pub struct Decoded {
 
 /// Decodes the payload of an entry of `kind`. Commands are only decoded if their `program` is known
 /// or the dialect is d-engine's. Returns `None` if no decoder recognises the payload. The exception
-/// is a non-empty payload that [may hold passwords](hides_passwords): for such a payload, a
+/// is a non-empty payload that may hold passwords: for such a payload, a
 /// placeholder is returned.
 pub fn payload_as_json(
     program: Option<&Decoder>,

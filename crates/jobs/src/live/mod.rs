@@ -1,6 +1,6 @@
 //! Reads a node while its server runs.
 //!
-//! [`catch`] copies the node's files as they are at one instant, which is what `kill -9` would have
+//! `catch` copies the node's files as they are at one instant, which is what `kill -9` would have
 //! left. It takes no lock. The other jobs then work on the file system that it returns.
 //!
 //! A request with the field `live` makes the copy itself:

@@ -50,7 +50,7 @@ pub struct Places<'p> {
     pub kept: &'p Path,
 }
 
-/// The result of [`strays`].
+/// The result of the search for stray logs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// These files and directories do not belong to the node and can be moved away.

@@ -15,7 +15,7 @@ use crate::servers::{Commands, Log, Owner, Recognised, Undo, Voters};
 use raftlog_model::{Finding, TimeForm};
 use raftlog_vfs::Fs;
 
-/// The facts of a server. [`Facts::NONE`] claims nothing, so a server names only what was checked
+/// The facts of a server. `Facts::NONE` claims nothing, so a server names only what was checked
 /// against the real one.
 pub struct Facts {
     /// Its name in JSON and in flags.

@@ -60,7 +60,7 @@ pub(crate) fn new_id_by_path(file: &Path) -> NewId {
     (!is_of_server).then_some(FOR_ANY_LIBRARY)
 }
 
-/// Like [`new_id`], if only the name of the log's `format` is known.
+/// Like `new_id`, if only the name of the log's `format` is known.
 pub fn new_id_by_format(format: &str) -> NewId {
     let is_of_application = [Format::Redb, Format::FastLog].map(Format::as_str).contains(&format);
     is_of_application.then_some(FOR_ANY_LIBRARY)

@@ -157,7 +157,7 @@ pub(super) struct LogMerge<'n> {
     has_conflict: bool,
     /// The first index at which one node has a no-op and another a command of the same term, and these nodes.
     pub(super) skipped: Option<(LogIndex, usize, usize)>,
-    /// The first conflict that is not [`ConflictKind::Impossible`]. `groups` may replace it with the
+    /// The first conflict that is not `ConflictKind::Impossible`. `groups` may replace it with the
     /// conflict of a separation.
     pub(super) other_conflict: Option<Conflict>,
     /// The first index at which a higher term is outvoted.
