@@ -48,15 +48,7 @@ impl Gate<'_> {
             return Ok(judged.conclude(server));
         };
 
-        // Read the node as it is.
-        let before = if let Some(log) = &change.current_log {
-            self.read_alone(log, observer)?
-        } else {
-            let with_given_layout =
-                ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
-            let before_change = Gate { open: &with_given_layout, ..*self };
-            before_change.logs_at_risk(node, checked, change, &preview, observer)?
-        };
+        let before = self.read_before(node, checked, change, &preview, observer)?;
         judged.logs_at_risk.clone_from(&before.paths);
         let layouts_of_node =
             before.read.iter().filter_map(|log| confirmed_in(log.opened.store.as_ref(), self.open));
@@ -113,6 +105,23 @@ impl Gate<'_> {
             judged.converts_back = judged.format_to_convert_back(self.fs.as_ref(), &before);
         }
         Ok(judged.conclude(server))
+    }
+
+    /// Reads the logs that the node has before the change.
+    fn read_before(
+        &self,
+        node: &Node,
+        checked: Option<OpenStore>,
+        change: &Change,
+        preview: &Preview,
+        observer: &mut dyn Observer,
+    ) -> Result<NodeLogs, StoreError> {
+        if let Some(log) = &change.current_log {
+            return self.read_alone(log, observer);
+        }
+        let with_given_layout = ConfirmedLayout::added_to(change.redb_layout.as_ref(), self.open);
+        let before_change = Gate { open: &with_given_layout, ..*self };
+        before_change.logs_at_risk(node, checked, change, preview, observer)
     }
 
     /// The logs that are compared with the result: the log of `node`, and each further log that the

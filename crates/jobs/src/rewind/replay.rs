@@ -212,8 +212,7 @@ impl<'r> Replay<'r> {
         let mut later = self.later_state();
         let mut meter =
             Meter::start(Phase::Reading, None, Some(EntryCount(range.count())), observer)?;
-        let doubtful = Vec::from_iter(chain.flawed(|flawed| &flawed.doubtful));
-        let changed = Vec::from_iter(chain.flawed(|flawed| &flawed.changed));
+        let damage = Damage::of(chain);
         let mut joiner = Joiner::new(JOINED_BYTES_MAX);
         let read = |index| chain.entry(index).ok()?;
         let read_value = &|record: &_| values.read(chain, record);
@@ -254,16 +253,8 @@ impl<'r> Replay<'r> {
                 ));
                 continue;
             };
-            let mut doubt = None;
-            if let Some(&part) = parts.iter().find(|part| is_in(&doubtful, **part)) {
-                let damage = Doubt { entry: part, cause: Cause::Damaged };
-                // The name of a key may be the damaged part, so any key may have changed. But zeros
-                // that leave an unchunked request sound are in a value.
-                if parts.len() > 1 || is_in(&changed, index) {
-                    keys.doubt_all(damage);
-                }
-                doubt = Some(damage);
-            } else if self.uncommitted.is_some_and(|first| first <= index) {
+            let mut doubt = damage.doubt_request(index, parts, keys);
+            if doubt.is_none() && self.uncommitted.is_some_and(|first| first <= index) {
                 doubt = Some(Doubt { entry: index, cause: Cause::Uncommitted });
             }
             if resumed_gap < keys.last_gap() {
@@ -292,6 +283,33 @@ impl<'r> Replay<'r> {
         let origin = later.map(|state| self.origin(state, observer)).transpose()?;
         let origin = Origin { index: previous(index), ..origin.unwrap_or_default() };
         Ok(origin.with_start(self.chain, |start| machine.resume(start))?)
+    }
+}
+
+/// The entries of a chain that can be read, but may be damaged. See `flawed`.
+struct Damage {
+    doubtful: Vec<IndexRange>,
+    changed: Vec<IndexRange>,
+}
+
+impl Damage {
+    fn of(chain: &Chain<'_>) -> Damage {
+        Damage {
+            doubtful: chain.flawed(|flawed| &flawed.doubtful).collect(),
+            changed: chain.flawed(|flawed| &flawed.changed).collect(),
+        }
+    }
+
+    /// The doubt about the request that ends at `index`, if any of its `parts` may be damaged.
+    fn doubt_request(&self, index: LogIndex, parts: &[LogIndex], keys: &mut Keys) -> Option<Doubt> {
+        let part = parts.iter().find(|part| is_in(&self.doubtful, **part))?;
+        let doubt = Doubt { entry: *part, cause: Cause::Damaged };
+        // The name of a key may be the damaged part, so any key may have changed. But zeros that
+        // leave an unchunked request sound are in a value.
+        if parts.len() > 1 || is_in(&self.changed, index) {
+            keys.doubt_all(doubt);
+        }
+        Some(doubt)
     }
 }
 

@@ -113,8 +113,8 @@ pub(crate) fn startable(node: &NodeView) -> Result<&NodeView, Refusal> {
     }
 }
 
-/// The node, if it is the only one given and the only voter, and its log knows it by another id than
-/// `member`. It needs a recovery although it could lead under its old id.
+/// The given node, if it is a sole voter whose log records an id other than `member`. Such a node
+/// needs a recovery, although it could lead under its old id.
 pub(crate) fn renamed_voter<'c>(
     cluster: &'c Cluster,
     member: &str,
