@@ -10,7 +10,6 @@ use crate::compare::{self, Difference, Options};
 use crate::inspect::EntryQuery;
 use crate::model::{GroupId, Selection};
 use crate::node::advise;
-use crate::store::Store;
 use crate::ui::failure::Result;
 use crate::ui::flags::*;
 use crate::ui::location;
@@ -109,9 +108,14 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
     answer.findings = outcome.findings_a;
     answer.findings.merge(outcome.findings_b);
     let [name_a, name_b] = [&arguments.a, &arguments.b].map(|path| path.to_string_lossy());
-    let in_neither = fields_in_neither(a.store.as_ref(), b.store.as_ref());
-    answer.text =
-        difference::text(&name_a, &name_b, &difference, &in_neither, &answer.findings, session.out);
+    answer.text = difference::text(
+        &name_a,
+        &name_b,
+        &difference,
+        &outcome.unused_fields,
+        &answer.findings,
+        session.out,
+    );
     if let Some(start) = start {
         answer.text +=
             &format!("not compared: the entries before {start}, which a snapshot covers\n");
@@ -138,16 +142,4 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
     }
     answer.result = Some(difference);
     Ok(())
-}
-
-/// The optional fields that neither format has, so that nothing is left to compare.
-fn fields_in_neither(a: &dyn Store, b: &dyn Store) -> Vec<&'static str> {
-    let a = &a.profile().holds;
-    let b = &b.profile().holds;
-    let fields = [
-        ("extensions", a.extensions || b.extensions),
-        ("appended-at", a.appended_at || b.appended_at),
-        ("state:commit", a.commit || b.commit),
-    ];
-    fields.into_iter().filter(|(_, is_stored)| !is_stored).map(|(name, _)| name).collect()
 }

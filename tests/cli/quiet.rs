@@ -159,3 +159,15 @@ fn the_json_of_a_restore_warns_of_an_old_copy_as_its_text_does() {
     let report = case.report(0, "restore b.tar second");
     assert!(report["next"].to_string().contains(warning), "{report}");
 }
+
+#[test]
+fn diff_omits_the_fields_that_neither_log_uses() {
+    let case = home_made_logs();
+    case.run(0, "raftlog migrate 01-json log");
+    let printed = case.says("diff 01-json log", 0, &["identical"]);
+    assert_eq!(printed.lines().count(), 1, "{printed}");
+
+    let case = Case::of("dkron-3node");
+    case.run(0, "raftlog migrate n1 log --to raft-fastlog --allow-loss");
+    case.says("diff n1 log", 0, &["the time of each entry"]);
+}

@@ -183,11 +183,30 @@ impl<'s> Side<'s> {
 
 /// Compares the groups of two stores, and keeps the first difference between them.
 pub(super) struct Differ<'c> {
-    pub(super) fields: &'c ComparedFields,
+    fields: &'c ComparedFields,
     pub(super) first_difference: Option<FirstDifference>,
+    /// Whether either store has shown a value of this optional field.
+    has_extensions: bool,
+    has_append_time: bool,
 }
 
-impl Differ<'_> {
+impl<'c> Differ<'c> {
+    pub(super) fn new(fields: &'c ComparedFields) -> Differ<'c> {
+        Differ { fields, first_difference: None, has_extensions: false, has_append_time: false }
+    }
+
+    /// See [`Outcome::unused_fields`](crate::compare::Outcome::unused_fields).
+    pub(super) fn unused_fields(&self, sides: &[Side<'_>; 2]) -> Vec<&'static str> {
+        // A commit index may exist without being known, so only the format can rule it out.
+        let may_have_commit = sides.iter().any(|side| side.store.profile().holds.commit);
+        let fields = [
+            ("extensions", self.has_extensions),
+            ("appended-at", self.has_append_time),
+            ("state:commit", may_have_commit),
+        ];
+        fields.into_iter().filter(|(_, is_used)| !is_used).map(|(name, _)| name).collect()
+    }
+
     pub(super) fn compare_group(
         &mut self,
         sides: &mut [Side<'_>; 2],
@@ -224,6 +243,10 @@ impl Differ<'_> {
         a: Option<&EntryRef<'_>>,
         b: Option<&EntryRef<'_>>,
     ) {
+        for entry in a.iter().chain(&b) {
+            self.has_extensions |= entry.extensions.is_some_and(|bytes| !bytes.is_empty());
+            self.has_append_time |= entry.appended_at.instant().is_some();
+        }
         let (field, index) = match (a, b) {
             (Some(a), Some(b)) => {
                 counts.common += 1;

@@ -96,6 +96,8 @@ impl Default for Options {
 pub struct Outcome {
     /// The differences between the stores.
     pub difference: Difference,
+    /// The optional fields that neither store uses, so that nothing is left out if they are not comparable.
+    pub unused_fields: Vec<&'static str>,
     /// Damage found in the first store.
     pub findings_a: Findings,
     /// Damage found in the second store.
@@ -230,13 +232,14 @@ pub fn diff(
     let entry_count = pairs.iter().map(GroupPair::entry_count).fold(0, u64::saturating_add);
     let mut meter = Meter::start(Phase::Comparing, None, Some(EntryCount(entry_count)), observer)?;
     let mut sides = [a, b];
-    let mut differ = Differ { fields: &fields, first_difference: None };
+    let mut differ = Differ::new(&fields);
     let mut differences = Vec::new();
     for pair in &pairs {
         differences.push(differ.compare_group(&mut sides, pair, &mut meter, observer)?);
     }
     meter.finish(observer)?;
 
+    let unused_fields = differ.unused_fields(&sides);
     let first_difference = differ.first_difference;
     let [a, b] = sides;
     let is_readable = !a.unreadable && !b.unreadable;
@@ -248,7 +251,7 @@ pub fn diff(
         not_comparable: fields.not_comparable().into_iter().chain(left_out_keys).collect(),
         ignored: options.ignore.clone(),
     };
-    Ok(Outcome { difference, findings_a: a.findings, findings_b: b.findings })
+    Ok(Outcome { difference, unused_fields, findings_a: a.findings, findings_b: b.findings })
 }
 
 /// The groups to compare. Lets a single unnamed log stand for the only one of them.
