@@ -492,3 +492,13 @@ fn a_rollback_does_not_merge_a_damaged_imported_store() {
     case.edit("n/raft.redb.imported", |bytes| change_balance(bytes));
     refusal(&case, 12, "migrate n --to redb --in-place");
 }
+
+#[test]
+fn a_copy_of_the_redb_file_names_the_fastlog_that_has_later_writes() {
+    let case = node("compacted");
+    case.says("migrate n/raft.redb copy", 0, &["has run on n/raft.redb.fastlog"]);
+
+    case.run(0, "rm -r n/raft.redb.fastlog && raftlog migrate n/raft.redb n/raft.redb.fastlog");
+    let printed = case.says("migrate n/raft.redb second", 0, &[]);
+    assert!(!printed.contains("has run on"), "{printed}");
+}

@@ -7,7 +7,10 @@ use std::sync::Arc;
 use crate::migrate::Task;
 use crate::migrate::other_tables::Sharing;
 use crate::store::embedded::{NodeRecord, StoreKind};
-use crate::store::open::app_files::{AppFiles, app_files_at, is_same_place, kind_of_store};
+use crate::store::fastlog::FastLogStore;
+use crate::store::open::app_files::{
+    AppFiles, app_files_at, has_own_writes, has_run, is_same_place, kind_of_store, usual_fastlog,
+};
 use crate::store::redb::tables_of_file;
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
@@ -72,7 +75,6 @@ pub enum OtherTablesHint {
 pub fn other_tables_hint(fs: &dyn Fs, source: Input<'_>) -> Option<OtherTablesHint> {
     let log = &source.description.store;
     let usual = log.with_file_name(USUAL_STATE);
-    let exists = |path: &PathBuf| fs.symlink_metadata(path).is_ok();
     if let Some(files) = source.app_files(fs) {
         let file = match files.state {
             Some(state) => state.path,
@@ -80,7 +82,9 @@ pub fn other_tables_hint(fs: &dyn Fs, source: Input<'_>) -> Option<OtherTablesHi
             None if files.placeholder.is_none() => files.old_log,
             None => None,
         };
-        return Some(file.unwrap_or(usual)).filter(exists).map(OtherTablesHint::Existing);
+        let file = file.unwrap_or(usual);
+        // An empty file, in which the application has yet to rebuild its state, cannot be merged.
+        return kind_of_store(fs, &file).map(|_| OtherTablesHint::Existing(file));
     }
     let is_one_file = matches!(source.store.files(), [file] if file.path == *log);
     if source.store.format() != Format::Redb || !is_one_file {
@@ -96,6 +100,20 @@ pub fn other_tables_hint(fs: &dyn Fs, source: Input<'_>) -> Option<OtherTablesHi
     } else {
         OtherTablesHint::Free(usual)
     })
+}
+
+/// A note for the copy of a redb log, if the application has gone on with the FastLog beside that log.
+pub(super) fn note_about_later_fastlog(fs: &Arc<dyn Fs>, source: Input<'_>) -> Option<String> {
+    if source.store.format() != Format::Redb {
+        return None;
+    }
+    let path = usual_fastlog(&source.description.store);
+    let fastlog = FastLogStore::open(fs, &path).ok()?;
+    if !has_run(&fastlog) || !has_own_writes(&fastlog, source.store) {
+        return None;
+    }
+    let path = path.display();
+    Some(format!("the application has run on {path}, whose later writes are not in this copy"))
 }
 
 /// The store that already exists at the path of a target. The application looks for its log at that

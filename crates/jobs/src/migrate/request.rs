@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::event::Observer;
 use crate::migrate::decoded::{Decoded, has_unusable_rows};
 use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::node_files::note_about_later_fastlog;
 use crate::migrate::resolve::{Resolved, resolve, resolve_options};
 use crate::migrate::rollback::{self, NodeRollback};
 use crate::migrate::unnamed_group::LeftOut;
@@ -267,6 +268,7 @@ impl Request {
         let left_out = self.left_out(targets.fs.as_ref(), opened);
         let left_out_logs = left_out.as_ref().map_or(0, |left_out| left_out.count);
         outcome.migration.plan.notes.extend(self.notes(opened, left_out));
+        outcome.migration.plan.notes.extend(note_about_later_fastlog(targets.fs, opened));
         let rollback_obstacles = forecast.map(|forecast| forecast.obstacles);
         // A copy leaves the node as it is, so the node can still start.
         if self.destined.is_some() {
