@@ -108,7 +108,8 @@ fn shown_in_text(
         && let Some(format) = usual.same_format
     {
         plan.notes.retain(|note| !usual.expected.contains(note));
-        plan.notes.insert(0, format!("same redb format as the original ({})", format.number()));
+        plan.notes
+            .insert(0, format!("same redb format as the original (version {})", format.number()));
     }
     if job.has_assumed_target() {
         "a new log".clone_into(&mut plan.target);

@@ -423,5 +423,6 @@ fn describe(tables: &[(String, u64)], keys: u64) -> String {
     if keys == 0 {
         return list(tables);
     }
-    format!("{}, and {} of the state machine", list(tables), count(keys, "key"))
+    let keys = format!("{} of the state machine", count(keys, "key"));
+    if tables.is_empty() { keys } else { format!("{}, and {keys}", list(tables)) }
 }

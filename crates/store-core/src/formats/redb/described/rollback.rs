@@ -202,9 +202,9 @@ impl Returning {
         }
         let cause = "raftlog does not know whether the application stores the index of the last \
             deleted entry, by itself or in a record of its snapshot";
-        let answer = "if it does not, add --redb-key purged=none. If it does, add that table and \
-            key to the layout file that `inspect --layout` prints, as a [[record]] with the field \
-            `purged` or `snapshot`, and pass the file to --redb-layout";
+        let answer = "if it does not, add --redb-key purged=none. If it does, save the output of \
+            `inspect --layout` as a layout file, add a section [[record]] with that table, that key \
+            and the field `purged` or `snapshot`, and pass the file to --redb-layout";
         Some(Obstacle::question(cause, answer).omitting(Omission::PurgeMark))
     }
 }
