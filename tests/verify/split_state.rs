@@ -1,5 +1,7 @@
 //! The file that a conversion to FastLog has given to the state machine.
 
+use redb::{Database, TableDefinition};
+
 use crate::support::archives::unpack;
 use crate::support::case::Case;
 use crate::support::fixtures;
@@ -242,4 +244,31 @@ fn a_restore_of_a_copy_does_not_replace_the_state_machine_of_the_original() {
     shell.run(0, "raftlog backup v b.tar && cp -a v c && echo later >> disk/state.redb");
     shell.prints(12, "raftlog restore b.tar c --in-place --allow-loss", "cp -aL");
     shell.run(0, "raftlog restore b.tar v --in-place --allow-loss");
+}
+
+#[test]
+fn an_unrelated_file_is_neither_verified_nor_merged_as_the_state_machine() {
+    let shell = Case::empty();
+    shell.run(0, &format!("mkdir v && cp {}/rust-app/raft.redb v", fixtures().display()));
+    put_row(&shell, "v/raft.redb", "orders");
+    shell.run(0, "raftlog migrate v --in-place --other-tables-to v/state.redb");
+    shell.run(0, "mv v/state.redb own.redb");
+    put_row(&shell, "v/state.redb", "thumbnails");
+    shell.prints(3, "raftlog verify v", "none of the tables");
+    shell.prints(12, "raftlog rollback v", "none of the tables");
+
+    let printed = shell.run(12, ": > v/state.redb && raftlog rollback v");
+    assert!(!printed.contains("--other-tables-from v/state.redb"), "{printed}");
+
+    shell.run(0, "cp own.redb v/state.redb");
+    put_row(&shell, "v/state.redb", "thumbnails");
+    shell.run(0, "raftlog verify v && raftlog rollback v");
+}
+
+fn put_row(shell: &Case, file: &str, table: &str) {
+    let database = Database::create(shell.path(file)).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let table = TableDefinition::<&str, &str>::new(table);
+    transaction.open_table(table).unwrap().insert("key", "value").unwrap();
+    transaction.commit().unwrap();
 }

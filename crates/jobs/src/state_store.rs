@@ -11,16 +11,18 @@ use std::sync::Arc;
 use crate::event::{Meter, Observer, Phase};
 use crate::live;
 use crate::model::remedy::{Loss, Procedure};
-use crate::model::{Code, Finding, Remedy, Severity};
+use crate::model::{Code, Finding, LogState, Remedy, Severity};
 use crate::store::embedded::StoreKind;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
-    OldState, Resemblance, StateCheck, StateFault, StateStore, has_moved_on, kind_of_store,
-    purged_up_to, states_of,
+    AppFiles, OldState, Resemblance, StateCheck, StateFault, StateStore, has_moved_on,
+    kind_of_store, purged_up_to, states_of,
 };
 use crate::store::redb::other_tables::Progress;
 use crate::store::{Input, Level, Store, StoreError, place_of};
 use crate::vfs::{Fs, LockState, parent_of};
+
+const HAS_OTHER_TABLES: &str = "has none of the tables that the conversion moved to it";
 
 /// Reads a store whose application is running.
 pub(crate) trait LiveCopy {
@@ -104,7 +106,7 @@ pub(crate) fn check_recorded(
         }
     }
     let how = StateCheck { level, may_be_later: is_running };
-    let finding = check_contents(fs.as_ref(), state, path, log.store, how, observer)?;
+    let finding = check_contents(fs.as_ref(), &files, state, path, log.store, how, observer)?;
     if finding.is_none() && !state.is_certain {
         return Ok(Some(remark(
             path,
@@ -127,9 +129,8 @@ pub(crate) fn foreign_store(
     let Some(files) = log.app_files(fs.as_ref()) else { return Ok(None) };
     let Some(state) = files.state.as_ref().filter(|state| state.is_split) else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else { return Ok(None) };
-    let has_run = files.was_opened || has_new_end(log.store);
     // The more the application may have changed the store, the less it must resemble the old state.
-    let required = if !has_run {
+    let required = if !has_run(&files, log.store) {
         Resemblance::Equal
     } else if !state.is_certain {
         Resemblance::Continued
@@ -151,9 +152,10 @@ pub(crate) fn foreign_store(
     Ok(None)
 }
 
-/// Whether a group of the FastLog no longer ends where it records that its source ended.
-fn has_new_end(log: &dyn Store) -> bool {
-    states_of(log).iter().any(|(_, group)| has_moved_on(group, group) == Some(true))
+/// Whether an adapter has opened the FastLog, or a group no longer ends where its source ended.
+fn has_run(files: &AppFiles, log: &dyn Store) -> bool {
+    let has_new_end = |group: &LogState| has_moved_on(group, group) == Some(true);
+    files.was_opened || states_of(log).iter().any(|(_, group)| has_new_end(group))
 }
 
 /// Runs `read`, and reports its progress in the file at `path` to `observer`.
@@ -203,6 +205,7 @@ fn is_in_use(fs: &dyn Fs, store: &Path) -> bool {
 
 fn check_contents(
     fs: &dyn Fs,
+    files: &AppFiles,
     state: &StateStore,
     path: &Path,
     log: &dyn Store,
@@ -212,6 +215,10 @@ fn check_contents(
     let checked =
         with_progress(fs, path, observer, |progress| state.check(fs, path, log, how, progress));
     match checked {
+        // An application may replace its tables, so only before its first start is the file surely wrong.
+        Ok(Some(StateFault::OtherTables)) if has_run(files, log) => {
+            Ok(Some(remark(path, HAS_OTHER_TABLES)))
+        }
         Ok(fault) => Ok(fault.map(|fault| finding_for(fault, path))),
         Err(StoreError::Stopped) => Err(StoreError::Stopped),
         Err(StoreError::Fault(fault)) => {
@@ -233,6 +240,7 @@ fn finding_for(fault: StateFault, path: &Path) -> Finding {
         StateFault::Replaced => {
             unusable(path, "is another kind of database than at the last start", Severity::Warning)
         }
+        StateFault::OtherTables => unusable(path, HAS_OTHER_TABLES, Severity::Warning),
         StateFault::Reset => {
             let what = "has no bytes, so the application will rebuild it from the log, without any keys \
                 that do not come from the log, such as a cluster id";

@@ -104,6 +104,11 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossN
             );
             return Some((LossName::StateMachine, reason));
         }
+        if join.lacks_split_tables(state) {
+            let reason = "has none of the tables that were moved out of the log's file, so it is not \
+                the state machine that the redb build expects";
+            return Some((LossName::StateMachine, reason.to_owned()));
+        }
         // If the joined keys still make a claim, it comes from the log.
         let needs_confirming = match whereabouts(state) {
             Some(Whereabouts::NoneExisted) => false,

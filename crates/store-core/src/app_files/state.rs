@@ -10,7 +10,7 @@ use crate::formats::embedded::{GroupLayout, StoreKind, last_index};
 use crate::formats::redb::holds_log;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{
-    Applied, AppliedKeys, Progress, RedbFile, Whereabouts, has_only_tables_of,
+    Applied, AppliedKeys, Progress, RedbFile, Whereabouts, has_only_tables_of, lacks_split_tables,
 };
 use crate::io::files::{bytes_at, has_bytes_at};
 use crate::io::paths::is_same_place;
@@ -62,6 +62,8 @@ pub enum StateFault {
     Outdated(Applied, LogIndex),
     /// It has applied entries beyond this last index of the log.
     Ahead(Applied, LogIndex),
+    /// It has other tables instead of those that were split off.
+    OtherTables,
     /// raftlog does not read its format.
     Unchecked,
 }
@@ -186,8 +188,11 @@ impl StateStore {
         if how.level == Level::Full {
             file.check(progress)?;
         }
+        let has_other_tables =
+            groups.first().is_some_and(|(_, group)| lacks_split_tables(&file, group));
         match compare_positions(&file, &groups, how.may_be_later)? {
             Some(StateFault::Empty(_)) if self.was_empty => Ok(None),
+            None if has_other_tables => Ok(Some(StateFault::OtherTables)),
             fault => Ok(fault),
         }
     }

@@ -57,7 +57,7 @@ pub(crate) use {
     file::RedbFile,
     keys::{is_key_of_raftlog, is_vote_key, origin_of, record_ends},
     log_marks::{is_of_removed_log, names_purge_mark},
-    split::has_only_tables_of,
+    split::{has_only_tables_of, lacks_split_tables},
 };
 
 /// Is told how many more bytes were read, and can return `Break` to stop the work.

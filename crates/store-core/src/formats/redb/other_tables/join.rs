@@ -17,7 +17,7 @@ use crate::formats::redb::other_tables::kept::{KeptTables, compare_written};
 use crate::formats::redb::other_tables::keys::{Applied, LogKeys, applied};
 use crate::formats::redb::other_tables::log_marks::is_of_removed_log;
 use crate::formats::redb::other_tables::view::LogView;
-use crate::formats::redb::other_tables::{Progress, StateFile};
+use crate::formats::redb::other_tables::{Progress, StateFile, lacks_split_tables};
 use crate::formats::redb::schema::{AssignedTables, GroupTables};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::search::assign;
@@ -224,6 +224,11 @@ impl Join {
         let has_rows =
             |name: &String| self.file.table(name).is_some_and(|it| it.definition.rows > 0);
         split_was_empty || has_contents && has_table || wanted.iter().any(has_rows)
+    }
+
+    /// Whether the file has other tables instead of those that were split off from the log with this `state`.
+    pub fn lacks_split_tables(&self, state: &LogState) -> bool {
+        lacks_split_tables(&self.file, state)
     }
 
     /// Whether the file may be the one that was split off from a log which has kept the only record of
