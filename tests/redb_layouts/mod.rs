@@ -23,6 +23,7 @@ mod rollback;
 mod rules;
 mod samples;
 mod search;
+mod small_stores;
 mod tables;
 mod twins;
 mod unused_logs;

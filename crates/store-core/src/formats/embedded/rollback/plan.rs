@@ -20,6 +20,10 @@ use crate::formats::redb::other_tables::stale::{Change, Position};
 use crate::formats::redb::other_tables::{ends, is_of_removed_log, other_keys};
 use raftlog_model::{Candidate, Entry, GroupId, LogIndex, LogState, StableMap, Term};
 
+const CONVERT_AGAIN: &str = "if that field of the layout is wrong, correct it. If it is right, the FastLog \
+    has the wrong value, so do not start the node: roll back with the layout of the conversion, which \
+    restores the old records, and then convert the node again with the right layout";
+
 /// The log of one group as it is, or as it will be.
 #[derive(Clone)]
 pub(super) struct GroupLog<'g> {
@@ -138,11 +142,13 @@ impl Rollback<'_> {
         })?;
         let Some(mut returning) = returning else { return Ok(None) };
         // An adapter has rewritten its records, so they are no longer those of the old file.
-        if adapter.is_none()
-            && !self.is_for_comparison
-            && let Some(what) = returning.contradiction(&note)
-        {
-            return Err(self.refusal(log.id, &what, "correct that field in the layout"));
+        if adapter.is_none() && !self.is_for_comparison && given.is_some() {
+            if let Some(what) = returning.misreading(&note) {
+                return Err(self.refusal(log.id, &what, CONVERT_AGAIN));
+            }
+            if let Some(what) = returning.contradiction(&note) {
+                return Err(self.refusal(log.id, &what, "correct that field in the layout"));
+            }
         }
         returning.leaders = leaders;
         let adapted = adapter

@@ -3,7 +3,12 @@
 //! - A layout that the user gives always replaces the recorded one. If it reads a term or a vote that the
 //!   old file has ruled out ([`Returning::contradiction`]), the caller refuses the rollback. The caller
 //!   does not check this for the group of an adapter, or for a comparison.
+//! - The caller also refuses it if the FastLog still has the HardState that the recorded layout has read,
+//!   and the given layout reads another ([`Returning::misreading`]). A rollback would otherwise replace the
+//!   right values with the misread ones.
 //! - Otherwise the first variant of the recorded layout that fits the newest entries is used.
+
+use std::fmt::Display;
 
 use super::entries::read_back;
 use super::{Lookup, Returning};
@@ -74,6 +79,46 @@ impl Returning {
             }
         }
         None
+    }
+
+    /// Describes a part of the HardState that the given layout reads differently, if the node has not
+    /// acted on the values of the conversion since. `note` is the note of the group.
+    pub(in crate::formats) fn misreading(&self, note: &RedbNote) -> Option<String> {
+        let stable = &self.state.stable;
+        let hard = &self.state.hard;
+        let converted = note.described.as_ref()?.records(stable).hard_state();
+        let (_, left_last) = note.left_with?;
+        let has_new_entries = self.state.bounds.is_some_and(|bounds| bounds.last().0 != left_last);
+        if converted != *hard || has_new_entries {
+            return None;
+        }
+        let declared = self.description.records(stable).hard_state();
+        let describe = |role: Role, seen: &dyn Display, declared: &dyn Display| {
+            let role = role.as_str();
+            Some(format!(
+                "the conversion has read {seen} as `{role}`, but the layout reads {declared}"
+            ))
+        };
+        let term = hard.term?;
+        if let Some(declared) = declared.term
+            && declared != term
+        {
+            return describe(Role::CurrentTerm, &term, &declared);
+        }
+        if let Some(declared) =
+            current_candidate(&declared).and_then(|node| value_of(node).as_u64())
+        {
+            match current_candidate(hard).map(|node| value_of(node).as_u64()) {
+                None => return describe(Role::Vote, &"nothing", &declared),
+                Some(Some(seen)) if seen != declared => {
+                    return describe(Role::Vote, &seen, &declared);
+                }
+                // A layout may find the number in a name that the conversion has kept whole.
+                Some(_) => {}
+            }
+        }
+        let (commit, declared) = hard.commit.zip(declared.commit)?;
+        if commit == declared { None } else { describe(Role::Commit, &commit, &declared) }
     }
 
     /// Entries that were written after the conversion may show which variant is the application's.
