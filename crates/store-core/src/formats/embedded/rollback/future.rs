@@ -43,9 +43,10 @@ impl<'s> Rollback<'s> {
         }
         let old_last =
             log.state.bounds.map(|bounds| log.entry(bounds.last())).transpose()?.flatten();
-        let term = log.state.hard.term.unwrap_or_default().0.saturating_add(ELECTIONS);
+        let old_term = log.state.hard.term.unwrap_or_default().0;
+        let term = old_term.saturating_add(ELECTIONS);
         let index = last_index(&log.state).unwrap_or_default().0.saturating_add(APPENDS);
-        let last = LogId { index: LogIndex(index), term: Term(term) };
+        let mut last = LogId { index: LogIndex(index), term: Term(term) };
 
         let mut candidate = log.state.hard.vote.clone().and_then(|vote| vote.candidate);
         let mut entry = old_last.map(|entry| Entry { index: last.index, term: last.term, ..entry });
@@ -58,6 +59,10 @@ impl<'s> Rollback<'s> {
                 else {
                     return;
                 };
+                // A large term in an entry would show the encoding, but a node may never reach one.
+                if layout.has_index_of_unknown_encoding() {
+                    last.term = Term(old_term.saturating_add(1));
+                }
                 candidate = Some(layout.later_candidate(lookup));
                 entry = layout.later_entry(last, lookup);
                 names_leader |= entry.is_none() && layout.has_leader_in_rows();

@@ -25,6 +25,13 @@ impl Returning {
         Some(Entry { index: id.index, term: id.term, payload, ..last })
     }
 
+    /// Whether a record has an index that postcard and bincode 2 would write differently once the log has
+    /// grown, and nothing has shown which of them the application uses.
+    pub fn has_index_of_unknown_encoding(&self) -> bool {
+        let layout = &self.description.layout;
+        self.in_bincode.is_some() && (layout.has(Role::Commit) || layout.has(Role::Purged))
+    }
+
     pub fn has_leader_in_rows(&self) -> bool {
         self.description.layout.log.leader.is_some()
     }
