@@ -39,8 +39,8 @@ pub use keep::Keep;
 pub use keys::LAYOUT_KEY;
 pub(crate) use keys::RESTART_KEY;
 pub use keys::{
-    Applied, Whereabouts, after_split, applied, has_other_tables, is_log_key, other_keys,
-    set_whereabouts, whereabouts, without_other_keys,
+    Applied, Whereabouts, after_split, applied, differing_id, has_other_tables, is_log_key,
+    other_keys, set_whereabouts, whereabouts, without_other_keys,
 };
 #[doc(hidden)]
 pub use log_marks::MarkKey;

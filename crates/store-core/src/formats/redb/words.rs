@@ -96,6 +96,11 @@ impl Words {
         self.has_part(&["purg"])
     }
 
+    /// Whether the name is that of the node's own id, or of its cluster's.
+    pub fn names_own_id(&self) -> bool {
+        ["nodeid", "serverid", "memberid", "clusterid"].contains(&self.joined.as_str())
+    }
+
     /// Whether the name is that of the commit index, and not of anything else that is committed.
     pub fn is_commit_index(&self) -> bool {
         const WORDS: [&str; 8] =
