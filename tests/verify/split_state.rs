@@ -272,3 +272,20 @@ fn put_row(shell: &Case, file: &str, table: &str) {
     transaction.open_table(table).unwrap().insert("key", "value").unwrap();
     transaction.commit().unwrap();
 }
+
+#[test]
+fn a_revert_does_not_drop_rows_that_no_entry_explains() {
+    let shell = split_to("v/state.redb");
+    shell.run(0, "cp -a v opened");
+    drop(redb2::Database::open(shell.path("opened/state.redb")).unwrap());
+    shell.run(0, "raftlog revert opened");
+
+    let database = redb2::Database::open(shell.path("v/state.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let settings = redb2::TableDefinition::<&str, &str>::new("local_settings");
+    transaction.open_table(settings).unwrap().insert("rack", "b7").unwrap();
+    transaction.commit().unwrap();
+    drop(database);
+    shell.prints(12, "raftlog revert v", "writes that only the node's state file has");
+    shell.run(0, "raftlog rollback v && grep -q local_settings v/raft/log.redb");
+}

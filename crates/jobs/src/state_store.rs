@@ -152,6 +152,22 @@ pub(crate) fn foreign_store(
     Ok(None)
 }
 
+/// Whether the state machine of the stopped `log` has writes that no entry explains: it has applied no more
+/// than the state in `old_log`, from which it was split off, and yet has other rows.
+pub(crate) fn has_unlogged_writes(
+    fs: &Arc<dyn Fs>,
+    log: Input<'_>,
+    old_log: &Path,
+    observer: &mut dyn Observer,
+) -> Result<bool, StoreError> {
+    let Some(files) = log.app_files(fs.as_ref()) else { return Ok(false) };
+    let Some(path) = files.own_split_state() else { return Ok(false) };
+    let Some(old) = OldState::open(fs, old_log, log.store)? else { return Ok(false) };
+    with_progress(fs.as_ref(), old_log, observer, |progress| {
+        old.rules_out(fs.as_ref(), path, Resemblance::Equal, progress)
+    })
+}
+
 /// Whether an adapter has opened the FastLog, or a group no longer ends where its source ended.
 fn has_run(files: &AppFiles, log: &dyn Store) -> bool {
     let has_new_end = |group: &LogState| has_moved_on(group, group) == Some(true);
