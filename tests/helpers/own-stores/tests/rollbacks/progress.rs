@@ -115,7 +115,7 @@ fn a_long_import_or_export_reports_how_far_each_step_has_got() {
         import(&application);
         assert_both_steps_were_reported(&application.old, &format!("import, {library:?}"));
         // The export then has to append every entry, and finds none to skip.
-        std::fs::remove_file(dir.path().join("log.db.imported")).unwrap();
+        std::fs::write(dir.path().join("log.db.imported"), "").unwrap();
         export(&application);
         assert_both_steps_were_reported(&application.old, &format!("export, {library:?}"));
     }
