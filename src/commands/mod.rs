@@ -132,7 +132,8 @@ enum Command {
     /// Undo an unwanted write: go back to before an entry, or skip it
     ///
     /// Choose it if the files are intact, but a request has deleted data or crashes the server. To
-    /// get single keys back and keep all later writes, use export.
+    /// get single keys back and keep all later writes, use export. Both need a server that raftlog
+    /// knows, such as Consul or etcd.
     Rewind(rewind::Rewind),
     /// Install a result of repair, rewind, compact or migrate
     Apply(apply::Apply),

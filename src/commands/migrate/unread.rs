@@ -31,16 +31,21 @@ pub(super) fn add_hints(
         Kind::Refused if !unread.misfits.is_empty() => {
             failure.hints = steps("correct the fields that do not match the data")
         }
+        // The layout then has no guess to check.
+        Kind::Refused if unread.absent_vote.is_some() && unread.guesses.len() == 1 => {
+            failure.hints = steps(
+                "add a section [[record]] for each row with the term or the vote, as `raftlog explain \
+                 layout-syntax` describes",
+            );
+            let say = "if the application keeps its term and vote in another file, keep that \
+                       file, and add --allow-loss term to convert only the entries";
+            failure.hints.push(Step::say(say));
+        }
         Kind::Refused if !unread.guesses.is_empty() => {
             failure.hints = steps(
                 "compare each line under [guessed] with the application's source code. If the guess is \
                  wrong, correct its field. Then delete the line to mark it as checked",
             );
-            if unread.absent_vote.is_some() && unread.guesses.len() == 1 {
-                let say = "if the application keeps its term and vote in another file, keep that \
-                           file, and add --allow-loss term to convert only the entries";
-                failure.hints.push(Step::say(say));
-            }
         }
         Kind::Refused if request.has_undecodable_entries(opened.into()) => {
             failure.hints = hints_for_undecodable(context, opened, request);
