@@ -5,15 +5,16 @@ use std::fs;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use raftlog::model::{Candidate, GroupId};
+use raftlog::fastlog::{FastLog, Options};
+use raftlog::model::{Candidate, GroupId, Term};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::check_each;
 use super::rules::{
     FASTLOG, SOURCE, assert_not_damaged, convert, go_back, goes_on, logs_in_fastlog, read_fastlog,
 };
 use super::tables::{Cell, Contents, Type};
+use super::{check_each, own_store};
 use crate::support::raftlog_in;
 
 /// Table, key and value.
@@ -206,6 +207,13 @@ fn the_rollback_refuses_a_layout_by_which_it_would_leave_an_old_term() {
     let (dir, commit) = (dir.path(), "commit = 'u64le'");
     save_layout(dir, &[("s", BOTH), ("old", commit), ("sealed", commit)]);
     assert_eq!(migrate(dir, &WITH_LAYOUT).0, 0);
+    // Before the node has voted, any layout that reads another term is refused.
+    fs::remove_file(dir.join(SOURCE)).unwrap();
+    let opened =
+        FastLog::on_disk_replacing(dir.join(FASTLOG), dir.join(SOURCE), None, &Options::default());
+    let (log, group) = opened.unwrap();
+    own_store::vote(&log, group, Term(10), Some(Candidate::Id(3))).unwrap();
+    log.close().unwrap();
     let cases = [
         &[("S", BOTH)][..],
         &[("s", ""), ("old", "current_term = 'unknown'\nvote = 'unknown'")],
@@ -225,7 +233,7 @@ fn the_rollback_refuses_a_layout_by_which_it_would_leave_an_old_term() {
     let (code, out, err) = go_back(&[("s", ""), ("old", BOTH), ("sealed", "")]);
     assert_eq!(code, 0, "{out}{err}");
     let rows = &Contents::read(&dir.join("back.redb"), &[]).tables["raft_meta"].rows;
-    assert_eq!(rows[&b"old"[..]], numbers(&[9, 3]));
+    assert_eq!(rows[&b"old"[..]], numbers(&[10, 3]));
 }
 
 #[test]

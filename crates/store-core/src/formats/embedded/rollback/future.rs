@@ -13,7 +13,7 @@ use raftlog_model::{
     Candidate, Entry, GroupId, IndexRange, LogId, LogIndex, LogState, StableValue, Term, Vote,
 };
 
-/// postcard and bincode 2 differ from 128 on, so the later term and index must be beyond that.
+/// postcard and bincode 2 differ from 128 on, so the later term and index are normally beyond that.
 const ELECTIONS: u64 = 300;
 /// So far that no number in the old file is mistaken for the later index.
 const APPENDS: u64 = 1_000_003;

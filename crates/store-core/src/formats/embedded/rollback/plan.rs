@@ -21,8 +21,9 @@ use crate::formats::redb::other_tables::{ends, is_of_removed_log, other_keys};
 use raftlog_model::{Candidate, Entry, GroupId, LogIndex, LogState, StableMap, Term};
 
 const CONVERT_AGAIN: &str = "if that field of the layout is wrong, correct it. If it is right, the FastLog \
-    has the wrong value, so do not start the node: roll back with the layout of the conversion, which \
-    restores the old records, and then convert the node again with the right layout";
+    has the wrong value, so do not start the node: roll back without --redb-layout, which restores the \
+    old records, and convert the node again with this layout. If the application has supplied this layout, \
+    give the rollback that of the conversion";
 
 /// The log of one group as it is, or as it will be.
 #[derive(Clone)]

@@ -13,6 +13,7 @@ use std::fmt::Display;
 use super::entries::read_back;
 use super::{Lookup, Returning};
 use crate::formats::embedded::current_candidate;
+use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::fit::EntryReader;
 use crate::formats::redb::described::layout::{LogLayout, Role};
 use crate::formats::redb::described::recorded::RecordedLayout;
@@ -105,17 +106,19 @@ impl Returning {
         {
             return describe(Role::CurrentTerm, &term, &declared);
         }
-        if let Some(declared) =
-            current_candidate(&declared).and_then(|node| value_of(node).as_u64())
-        {
-            match current_candidate(hard).map(|node| value_of(node).as_u64()) {
-                None => return describe(Role::Vote, &"nothing", &declared),
-                Some(Some(seen)) if seen != declared => {
-                    return describe(Role::Vote, &seen, &declared);
-                }
-                // A layout may find the number in a name that the conversion has kept whole.
-                Some(_) => {}
-            }
+        let seen_vote = current_candidate(hard).map(value_of);
+        let declared_vote = current_candidate(&declared).map(value_of);
+        let has_other_vote = match (&seen_vote, &declared_vote) {
+            // A layout may find the number in a name that the conversion has kept whole.
+            (Some(seen), Some(declared)) => seen
+                .as_u64()
+                .zip(declared.as_u64())
+                .is_some_and(|(seen, declared)| seen != declared),
+            (None, None) => false,
+            (Some(_), None) | (None, Some(_)) => self.description.layout.has(Role::Vote),
+        };
+        if has_other_vote {
+            return describe(Role::Vote, &vote_in_words(seen_vote), &vote_in_words(declared_vote));
         }
         let (commit, declared) = hard.commit.zip(declared.commit)?;
         if commit == declared { None } else { describe(Role::Commit, &commit, &declared) }
@@ -164,4 +167,9 @@ fn variants(description: &RecordedLayout) -> impl Iterator<Item = LogLayout> {
         layouts.push(swapped);
     }
     layouts.into_iter().flat_map(|layout| [layout.clone(), layout.in_bincode()])
+}
+
+fn vote_in_words(vote: Option<Value<'_>>) -> String {
+    let Some(vote) = vote else { return "nothing".to_owned() };
+    vote.as_u64().map_or("a name".to_owned(), |number| number.to_string())
 }

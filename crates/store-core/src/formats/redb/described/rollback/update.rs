@@ -297,9 +297,12 @@ impl<'u> Update<'u> {
         let mut stable = self.stable.clone();
         for (position, record) in self.description.layout.records.iter().enumerate() {
             let Some(role) = self.outdated_role(record, changes) else { continue };
+            // The term and the vote are written together, so either may be the obstacle.
+            let with_vote = role == Role::CurrentTerm && record.has(Role::Vote);
+            let also = if with_vote { " and `vote`" } else { "" };
             let cannot = |why: &str| {
                 format!(
-                    "raftlog cannot write `{}` into the {}: {why}",
+                    "raftlog cannot write `{}`{also} into the {}: {why}",
                     role.as_str(),
                     record.words()
                 )
