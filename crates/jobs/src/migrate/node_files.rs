@@ -77,6 +77,10 @@ pub fn other_tables_hint(fs: &dyn Fs, source: Input<'_>) -> Option<OtherTablesHi
     let usual = log.with_file_name(USUAL_STATE);
     if let Some(files) = source.app_files(fs) {
         let file = match files.state {
+            // A rollback takes that file by default, so naming it would change nothing.
+            Some(state) if state.is_split && state.is_certain && !state.is_of_original => {
+                return None;
+            }
             Some(state) => state.path,
             // The application may have gone on using the old file for its state machine.
             None if files.placeholder.is_none() => files.old_log,
