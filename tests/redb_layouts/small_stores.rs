@@ -10,14 +10,18 @@ use crate::support::confirmed_layout;
 const LOG: TableDefinition<u64, &[u8]> = TableDefinition::new("raft_log");
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
 
-/// Writes `node/raft.redb`. Each of its 30 entries is its term as one byte, and a command.
+/// The term as one byte, and a command.
+fn row(index: u8) -> [u8; 6] {
+    [2 + index / 6, 4, b's', b'e', b't', b'a' + index % 7]
+}
+
+/// Writes `node/raft.redb`, with 30 entries.
 fn write_node(case: &Case, node: &str, records: &[(&str, &[u8])]) {
     fs::create_dir(case.path(node)).unwrap();
     let database = Database::create(case.path(&format!("{node}/raft.redb"))).unwrap();
     let transaction = database.begin_write().unwrap();
     for index in 1..=30u8 {
-        let row = [2 + index / 10, 4, b's', b'e', b't', b'a' + index % 7];
-        transaction.open_table(LOG).unwrap().insert(u64::from(index), &row[..]).unwrap();
+        transaction.open_table(LOG).unwrap().insert(u64::from(index), &row(index)[..]).unwrap();
     }
     for (key, value) in records {
         transaction.open_table(META).unwrap().insert(key, value).unwrap();
@@ -47,7 +51,7 @@ fn a_corrected_layout_does_not_write_back_what_the_conversion_has_misread() {
             case.says(&format!("{command} --redb-layout right"), 12, &["the conversion has read"]);
         }
 
-        case.out("rollback n --redb-layout wrong");
+        case.out("rollback n");
         case.out("diff n original --redb-layout right");
         case.out("migrate n --in-place --redb-layout right");
         case.says("dump n --last 1", 0, &["term 7   vote 12 in term 7   commit index 20"]);
@@ -55,9 +59,36 @@ fn a_corrected_layout_does_not_write_back_what_the_conversion_has_misread() {
 }
 
 #[test]
+fn a_corrected_layout_neither_invents_a_vote_nor_forgets_one() {
+    for (read, right) in [([1, 4, 3], [1, 2, 3]), ([1, 2, 3], [1, 4, 3])] {
+        let case = Case::empty();
+        write_node(&case, "n", &[("hard_state", &[0xff, 7, 0, 20, 9])]);
+        fs::write(case.path("wrong"), layout(read)).unwrap();
+        fs::write(case.path("right"), layout(right)).unwrap();
+        case.out("migrate n --in-place --redb-layout wrong");
+        case.says("rollback n --redb-layout right", 12, &["as `vote`", "nothing"]);
+    }
+}
+
+#[test]
 fn a_young_log_that_fits_postcard_and_bincode_is_asked_about_its_commit_index() {
     let case = Case::empty();
-    write_node(&case, "n", &[("hard_state", &[7, 1, 1, 28])]);
+    let logs = TableDefinition::<(u64, u64), &[u8]>::new("shard_log");
+    let states = TableDefinition::<u64, &[u8]>::new("shard_state");
+    fs::create_dir(case.path("n")).unwrap();
+    let database = Database::create(case.path("n/raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    // The term, an optional vote, and the commit index.
+    for (group, state) in [(1, &[7, 1, 1, 28][..]), (2, &[7, 1, 3, 26]), (3, &[7, 0, 27])] {
+        transaction.open_table(states).unwrap().insert(group, state).unwrap();
+        for index in 1..=30 {
+            let key = (group, u64::from(index));
+            transaction.open_table(logs).unwrap().insert(key, &row(index)[..]).unwrap();
+        }
+    }
+    transaction.commit().unwrap();
+    drop(database);
+
     let plan = "migrate n --in-place --dry-run --redb-key purged=none";
     case.says(plan, 0, &["`varint` or `bincode`"]);
 
@@ -75,5 +106,8 @@ fn the_backup_of_a_node_with_another_id_in_its_keys_needs_consent() {
     }
     case.out("backup n1 n1.tar");
     case.says("restore n1.tar n2 --in-place --allow-loss", 12, &["node_id", "identity"]);
+    case.out("migrate n2 --in-place --other-tables-to n2/state.redb");
+    case.says("restore n1.tar n2 --in-place --allow-loss", 12, &["node_id", "identity"]);
+    case.out("migrate n1 --in-place --other-tables-to n1/state.redb");
     case.out("restore n1.tar n1 --in-place");
 }

@@ -256,9 +256,11 @@ fn an_unrelated_file_is_neither_verified_nor_merged_as_the_state_machine() {
     put_row(&shell, "v/state.redb", "thumbnails");
     shell.prints(3, "raftlog verify v", "none of the tables");
     shell.prints(12, "raftlog rollback v", "none of the tables");
-
-    let printed = shell.run(12, ": > v/state.redb && raftlog rollback v");
-    assert!(!printed.contains("--other-tables-from v/state.redb"), "{printed}");
+    shell.run(0, "raftlog revert v --dry-run");
+    for change in ["true", ": > v/state.redb"] {
+        let printed = shell.run(12, &format!("{change} && raftlog rollback v"));
+        assert!(!printed.contains("--other-tables-from v/state.redb"), "{printed}");
+    }
 
     shell.run(0, "cp own.redb v/state.redb");
     put_row(&shell, "v/state.redb", "thumbnails");
@@ -274,18 +276,29 @@ fn put_row(shell: &Case, file: &str, table: &str) {
 }
 
 #[test]
-fn a_revert_does_not_drop_rows_that_no_entry_explains() {
-    let shell = split_to("v/state.redb");
-    shell.run(0, "cp -a v opened");
-    drop(redb2::Database::open(shell.path("opened/state.redb")).unwrap());
-    shell.run(0, "raftlog revert opened");
+fn neither_a_revert_nor_a_restore_drops_rows_that_no_entry_explains() {
+    const SPLIT: &str = "raftlog migrate v --in-place --other-tables-to v/state.redb";
+    const BACK_UP: &str = "raftlog backup v b.tar";
+    const RESTORE: &str = "raftlog restore b.tar v --in-place";
+    let cases = [
+        (SPLIT.to_owned(), "state.redb", "raftlog revert v"),
+        (format!("{SPLIT} && raftlog rollback v"), "raft.redb", "raftlog revert v"),
+        (BACK_UP.to_owned(), "raft.redb", RESTORE),
+        (format!("{BACK_UP} && {SPLIT}"), "state.redb", RESTORE),
+        (format!("{SPLIT} && {BACK_UP}"), "state.redb", RESTORE),
+    ];
+    for (history, file, command) in cases {
+        let shell = Case::empty();
+        shell.run(0, &format!("mkdir v && cp {}/rust-app/raft.redb v", fixtures().display()));
+        put_row(&shell, "v/raft.redb", "orders");
+        shell.run(0, &history);
+        let file = format!("v/{file}");
+        // The application rewrites a row with the value that it had.
+        put_row(&shell, &file, "orders");
+        shell.run(0, &format!("{command} --dry-run"));
 
-    let database = redb2::Database::open(shell.path("v/state.redb")).unwrap();
-    let transaction = database.begin_write().unwrap();
-    let settings = redb2::TableDefinition::<&str, &str>::new("local_settings");
-    transaction.open_table(settings).unwrap().insert("rack", "b7").unwrap();
-    transaction.commit().unwrap();
-    drop(database);
-    shell.prints(12, "raftlog revert v", "writes that only the node's state file has");
-    shell.run(0, "raftlog rollback v && grep -q local_settings v/raft/log.redb");
+        put_row(&shell, &file, "local_settings");
+        shell.prints(12, command, "writes that only the node's state file has");
+        shell.run(0, &format!("{command} --allow-loss entries"));
+    }
 }

@@ -130,7 +130,7 @@ pub(crate) fn foreign_store(
     let Some(state) = files.state.as_ref().filter(|state| state.is_split) else { return Ok(None) };
     let Some(path) = state.existing(fs.as_ref()) else { return Ok(None) };
     // The more the application may have changed the store, the less it must resemble the old state.
-    let required = if !has_run(&files, log.store) {
+    let required = if !has_started(&files, log.store) {
         Resemblance::Equal
     } else if !state.is_certain {
         Resemblance::Continued
@@ -152,30 +152,14 @@ pub(crate) fn foreign_store(
     Ok(None)
 }
 
-/// Whether the state machine of the stopped `log` has writes that no entry explains: it has applied no more
-/// than the state in `old_log`, from which it was split off, and yet has other rows.
-pub(crate) fn has_unlogged_writes(
-    fs: &Arc<dyn Fs>,
-    log: Input<'_>,
-    old_log: &Path,
-    observer: &mut dyn Observer,
-) -> Result<bool, StoreError> {
-    let Some(files) = log.app_files(fs.as_ref()) else { return Ok(false) };
-    let Some(path) = files.own_split_state() else { return Ok(false) };
-    let Some(old) = OldState::open(fs, old_log, log.store)? else { return Ok(false) };
-    with_progress(fs.as_ref(), old_log, observer, |progress| {
-        old.rules_out(fs.as_ref(), path, Resemblance::Equal, progress)
-    })
-}
-
 /// Whether an adapter has opened the FastLog, or a group no longer ends where its source ended.
-fn has_run(files: &AppFiles, log: &dyn Store) -> bool {
+fn has_started(files: &AppFiles, log: &dyn Store) -> bool {
     let has_new_end = |group: &LogState| has_moved_on(group, group) == Some(true);
     files.was_opened || states_of(log).iter().any(|(_, group)| has_new_end(group))
 }
 
 /// Runs `read`, and reports its progress in the file at `path` to `observer`.
-fn with_progress<T>(
+pub(crate) fn with_progress<T>(
     fs: &dyn Fs,
     path: &Path,
     observer: &mut dyn Observer,
@@ -232,7 +216,7 @@ fn check_contents(
         with_progress(fs, path, observer, |progress| state.check(fs, path, log, how, progress));
     match checked {
         // An application may replace its tables, so only before its first start is the file surely wrong.
-        Ok(Some(StateFault::OtherTables)) if has_run(files, log) => {
+        Ok(Some(StateFault::OtherTables)) if has_started(files, log) => {
             Ok(Some(remark(path, HAS_OTHER_TABLES)))
         }
         Ok(fault) => Ok(fault.map(|fault| finding_for(fault, path))),

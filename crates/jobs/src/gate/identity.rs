@@ -1,14 +1,12 @@
 //! Finds out whether new files are those of another member or cluster.
 //!
 //! They are if the cluster ids differ, if the member ids differ, or if the two clusters have never had a
-//! member in common. An application may keep either id in a stable key. A comparison is skipped if either side is unknown.
+//! member in common. A comparison is skipped if either side is unknown.
 
 use std::collections::BTreeSet;
 
-use super::loss::by_group;
 use crate::change::{Lineage, Node};
 use crate::node::{Evidence, NodeState};
-use crate::store::redb::other_tables::differing_id;
 
 /// What shows that `new` is not the same member as `node`, as a clause. `own` is what could be read of
 /// `node`.
@@ -25,10 +23,6 @@ pub(super) fn difference(
         return Some(format!(
             "it is from cluster {new:x}, but the node belongs to cluster {own:x}"
         ));
-    }
-
-    if let Some(key) = own.and_then(|own| differing_key(own, new)) {
-        return Some(format!("its key {key} has another value than the node's"));
     }
 
     let own_members = own.map(members).unwrap_or_default();
@@ -58,12 +52,6 @@ pub(super) fn difference(
     let are_known = !own_members.is_empty() && !new_members.is_empty();
     (are_known && own_members.is_disjoint(&new_members))
         .then(|| "it is from a cluster with different members".to_owned())
-}
-
-/// A key with an id whose value differs in a group that both nodes have.
-fn differing_key(own: &NodeState, new: &NodeState) -> Option<String> {
-    let new_logs = by_group(new);
-    own.logs.iter().find_map(|log| differing_id(&log.state, &new_logs.get(&log.group)?.state))
 }
 
 /// The node's id, unless it was only inferred from a cluster with a single member.

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use super::application::{self, Version};
 use super::{Error, Forgone, Gate, Judged, position, procedures, removals, start};
 use crate::change::{Change, Lineage, Node, Preview};
 use crate::event::Observer;
@@ -75,16 +76,14 @@ impl Gate<'_> {
         }
 
         judged.foreseen = start::foreseen(preview_fs, &report);
-        // After the change, the node is read with the journal's layout, on which the layout search may
-        // improve. Only the findings that remain then are foreseen.
         if !judged.foreseen.is_empty()
             && let Some(layout) = judged.change.redb_layout.clone()
             && layout.is_binding
         {
-            let with_journal_layout =
-                ConfirmedLayout::added_to(Some(&layout.not_binding()), self.open);
-            let after_change = Gate { open: &with_journal_layout, ..in_preview };
-            let later = after_change.verify(&path, new_log, observer)?;
+            // After the change, the node is read with the journal's layout, on which the layout search may
+            // improve. Only the findings that remain then are foreseen.
+            let open = &ConfirmedLayout::added_to(Some(&layout.not_binding()), self.open);
+            let later = Gate { open, ..in_preview }.verify(&path, new_log, observer)?;
             judged.foreseen = start::foreseen(preview_fs, &later);
         }
         judged.record_result(preview_fs, &report);
@@ -96,6 +95,13 @@ impl Gate<'_> {
         }
         let after = in_preview.read(&path, Level::Full, observer)?;
         judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
+        if let Some(log) = before.furthest()
+            && let Some(new_log) = after.furthest()
+        {
+            let old = Version { fs: self.fs, log };
+            let new = Version { fs: &preview.fs, log: new_log };
+            application::add_losses(old, new, &mut judged.forgone, observer)?;
+        }
         let is_node_intact = !judged.forgone.is_node_damaged;
         // The backup has errors that the node lacks. They may be real, and the node's files may be better.
         judged.forgone.is_uncertain |= is_as_backed_up && is_node_intact && !before.read.is_empty();

@@ -19,7 +19,8 @@
 //!    finds it. Each of the four losses is allowed separately:
 //!    - `entries` and `vote`: the node has entries, writes in its state file, a term or a vote that the
 //!      preview lacks. If that cannot be ruled out, both count as lost. How much is compared depends on
-//!      where the new files come from (`loss`). Giving up the marker of a group without entries also
+//!      where the new files come from (`loss`), and on whether an application has other rows in redb
+//!      (`application`). Giving up the marker of a group without entries also
 //!      allows the loss of that group's entries (`Gate::pass`).
 //!    - `identity`: the new files are those of another member or cluster (`identity`, `overlap`). The
 //!      gate checks this only for backups and other foreign files.
@@ -45,6 +46,7 @@
 //!
 //! Both rely on `position`, which records how far the node's logs reach after a change.
 
+mod application;
 mod continuation;
 mod deletion;
 mod identity;

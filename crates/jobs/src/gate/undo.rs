@@ -6,18 +6,17 @@
 //! 3. Otherwise the revert is a change of its own, the *reversal*, which is possible only if no later
 //!    change builds on the reverted change. The server need not start on its result, but the operator
 //!    must allow its losses. Nothing in the log counts as lost if the node is intact, the server has
-//!    only opened its log, and the old files are as the change has left them.
+//!    only opened its files, and the old files are as the change has left them.
 //! 4. If the node is intact, but the reversal gives it errors, any loss is possible. This applies if the
 //!    old files have changed, or are those of a conversion, whose source had no errors.
 
 use std::path::PathBuf;
 
 use super::{Error, Forgone, Gate, Judged, later_state, position};
-use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT, kept_at};
+use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT};
 use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::node::logs::NodeLogs;
-use crate::state_store::has_unlogged_writes;
 use crate::store::Level;
 use crate::store::journal::{Recorded, Status};
 
@@ -94,10 +93,6 @@ impl Gate<'_> {
             && now.read.iter().all(|log| log.node.findings().errors() == 0);
         let has_other_logs = judged.has_logs_besides(fs, &now);
         judged.converts_back = judged.format_to_convert_back(fs, &now);
-        if is_node_intact && self.has_unlogged_state(&now, earlier, observer)? {
-            judged.forgone.state = true;
-            judged.change.losses = judged.change.losses.and(judged.forgone.losses());
-        }
         let reached = position::digest(now.read.iter().map(|log| &log.node));
         // The server has opened the log, but has written nothing since the change.
         let is_only_opened = is_node_intact
@@ -123,25 +118,6 @@ impl Gate<'_> {
             later_state::warn(fs, node, current, earlier, &mut judged);
         }
         Ok(judged)
-    }
-
-    /// Whether the application has written rows to the state machine that `earlier` has split off, which
-    /// the old log cannot rebuild.
-    fn has_unlogged_state(
-        &self,
-        now: &NodeLogs,
-        earlier: &Recorded,
-        observer: &mut dyn Observer,
-    ) -> Result<bool, Error> {
-        let Some(current) = now.furthest() else { return Ok(false) };
-        for part in Node::parts_changed_by(earlier) {
-            if let Some(old_log) = kept_at(self.fs.as_ref(), earlier, &part)
-                && has_unlogged_writes(self.fs, (&current.opened).into(), &old_log, observer)?
-            {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     /// Decides which of the files that the server has created since `earlier` leave the node, and judges

@@ -5,10 +5,12 @@
 //! in a FastLog of an earlier release. `state` checks the store of the state machine. If the old log still
 //! exists, `old_state` compares that store with it, and `succession` the FastLog. `old_file` finds out what
 //! must be saved before a placeholder replaces the old log, and `votes` reads a vote that has stayed in redb.
+//! `own_rows` compares the application's other rows in two versions of a node.
 
 mod earlier;
 mod old_file;
 mod old_state;
+mod own_rows;
 mod pages;
 mod relocation;
 mod state;
@@ -31,6 +33,7 @@ use raftlog_vfs::{Fs, parent_of};
 
 pub use old_file::{OldFile, StateMachineIn};
 pub use old_state::{OldState, Resemblance, group_pattern_in, schema_of_source};
+pub use own_rows::OwnRows;
 pub use pages::check_redb_pages;
 pub use state::{
     SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb, is_sqlite,

@@ -50,7 +50,7 @@ pub fn group_pattern_in(state: &LogState) -> Option<String> {
 }
 
 /// `None` if the contents of a file keep it from being read, so that it proves nothing.
-fn if_readable<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
+pub(super) fn if_readable<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
     match result {
         Err(error @ (StoreError::Io(_) | StoreError::Stopped)) => Err(error),
         result => Ok(result.ok()),

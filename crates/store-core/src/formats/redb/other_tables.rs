@@ -13,6 +13,7 @@ mod edits;
 pub(crate) mod ends;
 mod file;
 mod first_keys;
+mod ids;
 mod intact;
 mod join;
 mod keep;
@@ -39,8 +40,8 @@ pub use keep::Keep;
 pub use keys::LAYOUT_KEY;
 pub(crate) use keys::RESTART_KEY;
 pub use keys::{
-    Applied, Whereabouts, after_split, applied, differing_id, has_other_tables, is_log_key,
-    other_keys, set_whereabouts, whereabouts, without_other_keys,
+    Applied, Whereabouts, after_split, applied, has_other_tables, is_log_key, other_keys,
+    set_whereabouts, whereabouts, without_other_keys,
 };
 #[doc(hidden)]
 pub use log_marks::MarkKey;
@@ -55,6 +56,7 @@ pub(in crate::formats::redb) use {applied::fault_if_behind, intact::IntactTables
 pub(crate) use {
     applied::{AppliedKeys, Row},
     file::RedbFile,
+    ids::{add_ids_of_file, add_ids_of_state},
     keys::{is_key_of_raftlog, is_vote_key, origin_of, record_ends},
     log_marks::{is_of_removed_log, names_purge_mark},
     split::{has_only_tables_of, lacks_split_tables},

@@ -131,6 +131,19 @@ impl CopiedTable {
         })
     }
 
+    /// The digest that [`RedbFile::digest`] will give for the copy.
+    pub(super) fn digest(
+        &self,
+        pages: &Pages,
+        progress: &mut Progress<'_>,
+    ) -> Result<u128, StoreError> {
+        let mut digest = Xxh3::new();
+        self.rows_for_target(pages, &mut |key, value| {
+            add_row(&mut digest, [key, value], progress)
+        })?;
+        Ok(digest.digest128())
+    }
+
     /// How the table differs in the `written` file, in one line.
     pub fn difference(
         &self,
@@ -142,15 +155,12 @@ impl CopiedTable {
         let Some(found) = found else {
             return Ok(Some(format!("{} is missing", self.table.describe())));
         };
-        let mut expected = Xxh3::new();
-        self.rows_for_target(pages, &mut |key, value| {
-            add_row(&mut expected, [key, value], progress)
-        })?;
+        let expected = self.digest(pages, progress)?;
         let mut actual = Xxh3::new();
         self.rows(&written.pages, found, &mut |key, value| {
             add_row(&mut actual, [key, value], progress)
         })?;
-        let is_equal = expected.digest128() == actual.digest128();
+        let is_equal = expected == actual.digest128();
         Ok((!is_equal).then(|| format!("the rows of {}", self.table.describe())))
     }
 }

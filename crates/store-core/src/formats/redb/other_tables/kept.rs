@@ -14,7 +14,7 @@ use raftlog_vfs::Fs;
 /// Tables that must reach a target unchanged, each with its digest.
 pub struct KeptTables {
     pub tables: Vec<Table>,
-    digests: Vec<u128>,
+    pub digests: Vec<u128>,
     /// The tables of the log that the state machine may use too. Their other rows are copied one by one.
     pub shared: Vec<CopiedTable>,
 }

@@ -12,7 +12,7 @@ use crate::formats::redb::note::{KeyNote, RedbNote, ends_of};
 use crate::formats::redb::other_tables::stale::Position;
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::stable::StateRecord;
-use crate::formats::redb::words::{Topic, Words, boundary_of, plain};
+use crate::formats::redb::words::{Topic, boundary_of, plain};
 use raftlog_model::bytes::crc32;
 use raftlog_model::{LogIndex, LogState};
 
@@ -260,20 +260,6 @@ pub fn after_split(state: LogState, source: &dyn Store) -> LogState {
         state.note = note.write();
     }
     state
-}
-
-/// A stable key with the id of the node or of its cluster, if its value differs between the two states.
-pub fn differing_id(one: &LogState, other: &LogState) -> Option<String> {
-    for (key, value) in &one.stable {
-        let name = key.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
-        if Words::of(name).names_own_id()
-            && let Some(other_value) = other.stable.get(key)
-            && other_value.bytes != value.bytes
-        {
-            return Some(key.escape_ascii().to_string());
-        }
-    }
-    None
 }
 
 /// The stable key, such as `last_applied`, which says that the state machine has applied entries.

@@ -1,6 +1,6 @@
 //! Writes everything in a redb file that is not the log into a new redb file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -163,6 +163,26 @@ impl Split {
     #[doc(hidden)]
     pub fn shared_rows(&self) -> Result<u64, StoreError> {
         self.kept.shared.iter().map(|table| table.count(&self.file.pages)).sum()
+    }
+
+    /// A digest of each table that has rows in the new file, by the name of the table.
+    pub(crate) fn digests(
+        &self,
+        progress: &mut Progress<'_>,
+    ) -> Result<BTreeMap<String, u128>, StoreError> {
+        let mut digests = BTreeMap::new();
+        for (table, digest) in self.kept.tables.iter().zip(&self.kept.digests) {
+            if table.definition.rows > 0 {
+                digests.insert(table.name.clone(), *digest);
+            }
+        }
+        for shared in &self.kept.shared {
+            if shared.count(&self.file.pages)? > 0 {
+                digests
+                    .insert(shared.table.name.clone(), shared.digest(&self.file.pages, progress)?);
+            }
+        }
+        Ok(digests)
     }
 
     /// Whether the new file would record that entries were applied, and `file` does not.

@@ -1,0 +1,76 @@
+//! Compares what an application keeps in redb besides its log, before and after a change.
+//!
+//! - A key such as `node_id` with another value shows that the new files are another node's.
+//! - If both logs end at the same entries, no entry explains a difference between the other rows. The
+//!   application has written those rows itself, or has applied more, and they count as lost.
+
+use std::sync::Arc;
+
+use super::Forgone;
+use super::loss::by_group;
+use crate::event::Observer;
+use crate::node::logs::{ReadLog, end_of};
+use crate::state_store::with_progress;
+use crate::store::embedded::StoreKind;
+use crate::store::open::app_files::{OwnRows, kind_of_store};
+use crate::store::redb::other_tables::Progress;
+use crate::store::{Format, Input, StoreError};
+use crate::vfs::Fs;
+
+/// A node's log, and the file system in which it was read.
+#[derive(Clone, Copy)]
+pub(super) struct Version<'v> {
+    pub fs: &'v Arc<dyn Fs>,
+    pub log: &'v ReadLog,
+}
+
+impl<'v> Version<'v> {
+    fn own_rows(self) -> OwnRows<'v> {
+        let fs = self.fs.as_ref();
+        let file = if self.log.format() == Format::Redb {
+            Some(self.log.store().to_owned())
+        } else {
+            let files = Input::from(&self.log.opened).app_files(fs);
+            files.and_then(|files| Some(files.own_split_state()?.to_owned()))
+        };
+        let file = file.filter(|file| kind_of_store(fs, file) == Some(StoreKind::Redb));
+        OwnRows { fs: self.fs, log: self.log.opened.store.as_ref(), file }
+    }
+}
+
+/// Adds to `forgone` what the rows of the application show.
+pub(super) fn add_losses(
+    before: Version<'_>,
+    after: Version<'_>,
+    forgone: &mut Forgone,
+    observer: &mut dyn Observer,
+) -> Result<(), StoreError> {
+    if !before.log.opened.description.is_of_application() {
+        return Ok(());
+    }
+    let own = before.own_rows();
+    let new = after.own_rows();
+    if forgone.stranger.is_none()
+        && let Some(key) = own.differing_id(&new)?
+    {
+        forgone.stranger = Some(format!("its key {key} has another value than the node's"));
+    }
+    // The same consent covers entries and rows, so the rows are read only if it is not needed yet.
+    if !forgone.losses().entries
+        && have_same_ends(before.log, after.log)
+        && let Some(file) = &own.file
+    {
+        let compare = |progress: &mut Progress<'_>| own.are_lost_in(&new, progress);
+        forgone.state = with_progress(before.fs.as_ref(), file, observer, compare)?;
+    }
+    Ok(())
+}
+
+fn have_same_ends(before: &ReadLog, after: &ReadLog) -> bool {
+    let new_logs = by_group(&after.node);
+    let old_logs = &before.node.logs;
+    old_logs.len() == new_logs.len()
+        && old_logs
+            .iter()
+            .all(|old| new_logs.get(&old.group).is_some_and(|new| end_of(new) == end_of(old)))
+}

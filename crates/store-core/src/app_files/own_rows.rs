@@ -1,0 +1,99 @@
+//! The rows that an application has besides its log: in the redb file of that log, or in the file that a
+//! conversion has split off. Both forms of one node give the same answers.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::old_state::if_readable;
+use super::state::{compare_applied, states_of};
+use crate::api::{Format, Store, StoreError};
+use crate::formats::redb::other_tables::{
+    Progress, RedbFile, Split, add_ids_of_file, add_ids_of_state, lacks_split_tables,
+};
+use raftlog_vfs::Fs;
+
+/// A log, and the redb file with the other rows of its application.
+pub struct OwnRows<'r> {
+    /// The file system of both.
+    pub fs: &'r Arc<dyn Fs>,
+    /// The log.
+    pub log: &'r dyn Store,
+    /// `None` for a FastLog from which nothing was split off.
+    pub file: Option<PathBuf>,
+}
+
+impl OwnRows<'_> {
+    /// The name of a key such as `node_id` that both have, but with no value in common.
+    ///
+    /// # Errors
+    /// `Io`.
+    pub fn differing_id(&self, other: &OwnRows<'_>) -> Result<Option<String>, StoreError> {
+        let other_ids = other.ids()?;
+        for (name, values) in self.ids()? {
+            if other_ids.get(&name).is_some_and(|others| others.is_disjoint(&values)) {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether a table with rows is missing in `other`, or differs there. That is no loss if this state is
+    /// damaged, has applied fewer entries, or is another store altogether.
+    ///
+    /// # Errors
+    /// `Io`, and `Stopped` if `progress` breaks.
+    pub fn are_lost_in(
+        &self,
+        other: &OwnRows<'_>,
+        progress: &mut Progress<'_>,
+    ) -> Result<bool, StoreError> {
+        if self.log.format() == Format::Redb && self.log.other_contents().is_empty() {
+            return Ok(false);
+        }
+        let Some(file) = self.open()? else { return Ok(false) };
+        let Some(other_file) = other.open()? else { return Ok(false) };
+        let groups = states_of(self.log);
+        let is_other_store =
+            groups.iter().take(1).any(|(_, group)| lacks_split_tables(&file, group));
+        let applied = if_readable(compare_applied(&file, &other_file, &groups))?.flatten();
+        if is_other_store || applied == Some(Ordering::Less) {
+            return Ok(false);
+        }
+        let Some(own) = self.digests(progress)? else { return Ok(false) };
+        let Some(others) = other.digests(progress)? else { return Ok(false) };
+        Ok(own.iter().any(|(table, digest)| others.get(table) != Some(digest)))
+    }
+
+    fn open(&self) -> Result<Option<RedbFile>, StoreError> {
+        let Some(path) = &self.file else { return Ok(None) };
+        if_readable(RedbFile::open(self.fs.as_ref(), path))
+    }
+
+    /// The values of each key that has the name of an id. Each group may have its own.
+    fn ids(&self) -> Result<BTreeMap<String, BTreeSet<Vec<u8>>>, StoreError> {
+        let mut ids = BTreeMap::new();
+        for (_, state) in states_of(self.log) {
+            add_ids_of_state(&state, &mut ids);
+        }
+        if let Some(file) = self.open()? {
+            if_readable(add_ids_of_file(&file, &mut ids))?;
+        }
+        Ok(ids)
+    }
+
+    /// See [`Split::digests`]. `None` if the file is damaged.
+    fn digests(
+        &self,
+        progress: &mut Progress<'_>,
+    ) -> Result<Option<BTreeMap<String, u128>>, StoreError> {
+        let Some(path) = &self.file else { return Ok(None) };
+        let split = if self.log.format() == Format::Redb {
+            Split::read(self.fs, self.log, progress)
+        } else {
+            Split::of_whole_file(self.fs, path, progress)
+        };
+        if_readable(split.and_then(|split| split.digests(progress)))
+    }
+}
