@@ -118,7 +118,7 @@ impl<'r> Retirement<'r> {
         let old = OldFile::open(gate.fs, old_log, &fastlog, layout.as_ref())?;
         with_progress(Phase::Verifying, observer, |progress| old.check(progress))?;
         if old.has_gained_entries()? {
-            return Err(two_histories(logs, &fastlog).into());
+            return Err(two_histories(logs, &fastlog, &files).into());
         }
 
         let state_machine = old.state_machine(&files)?;
@@ -345,11 +345,13 @@ fn with_progress(
 }
 
 /// The refusal for a redb log that has gained entries.
-fn two_histories(logs: &TwoLogs, fastlog: &dyn Store) -> StoreError {
+fn two_histories(logs: &TwoLogs, fastlog: &dyn Store, files: &AppFiles) -> StoreError {
     let old_log = logs.old_log.display();
     let path = logs.fastlog.display();
     let what = format!("this log has entries or a purge mark that {path} lacks");
-    let next_step = if has_run(fastlog) {
+    // Behind a placeholder, the FastLog was the node's only log, even if no application has opened it.
+    let had_placeholder = files.record.as_ref().is_some_and(|record| record.has_placeholder);
+    let next_step = if had_placeholder || has_run(fastlog) {
         format!(
             "do not delete either log. If there are other voters, let this node rejoin under a new id. \
              Only if it is the sole voter, choose one log. The writes that only the other log has are \
