@@ -144,7 +144,7 @@ impl Rollback<'_> {
         let Some(mut returning) = returning else { return Ok(None) };
         // An adapter has rewritten its records, so they are no longer those of the old file.
         if adapter.is_none() && !self.is_for_comparison && given.is_some() {
-            if let Some(what) = returning.misreading(&note) {
+            if let Some(what) = with_lookup(read, |lookup| returning.misreading(&note, lookup))? {
                 return Err(self.refusal(log.id, &what, CONVERT_AGAIN));
             }
             if let Some(what) = returning.contradiction(&note) {

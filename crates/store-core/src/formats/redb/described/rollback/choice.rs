@@ -82,9 +82,13 @@ impl Returning {
         None
     }
 
-    /// Describes a part of the HardState that the given layout reads differently, if the node has not
+    /// Describes a part of the HardState or of the last entry that the given layout reads differently, if the node has not
     /// acted on the values of the conversion since. `note` is the note of the group.
-    pub(in crate::formats) fn misreading(&self, note: &RedbNote) -> Option<String> {
+    pub(in crate::formats) fn misreading(
+        &self,
+        note: &RedbNote,
+        lookup: Lookup<'_>,
+    ) -> Option<String> {
         let stable = &self.state.stable;
         let hard = &self.state.hard;
         let converted = note.described.as_ref()?.records(stable).hard_state();
@@ -92,6 +96,9 @@ impl Returning {
         let has_new_entries = self.state.bounds.is_some_and(|bounds| bounds.last().0 != left_last);
         if converted != *hard || has_new_entries {
             return None;
+        }
+        if let Some(why) = self.misread_last_entry(lookup) {
+            return Some(format!("the layout does not fit the log as it was converted: {why}"));
         }
         let declared = self.description.records(stable).hard_state();
         let describe = |role: Role, seen: &dyn Display, declared: &dyn Display| {
@@ -122,6 +129,13 @@ impl Returning {
         }
         let (commit, declared) = hard.commit.zip(declared.commit)?;
         if commit == declared { None } else { describe(Role::Commit, &commit, &declared) }
+    }
+
+    fn misread_last_entry(&self, lookup: Lookup<'_>) -> Option<String> {
+        let layout = &self.description.layout;
+        let value = self.description.value_type(&layout.log.table)?;
+        let last = lookup(self.state.bounds?.last())?;
+        read_back(&EntryReader::new(layout, value), layout, &last).err()
     }
 
     /// Entries that were written after the conversion may show which variant is the application's.
