@@ -71,6 +71,60 @@ fn a_corrected_layout_neither_invents_a_vote_nor_forgets_one() {
 }
 
 #[test]
+fn a_corrected_term_of_the_entries_leads_to_a_new_conversion() {
+    let case = Case::empty();
+    write_node(&case, "n", &[("hard_state", &[0xff, 7, 12, 20, 9])]);
+    let right = layout([1, 2, 3]);
+    fs::write(case.path("wrong"), right.replace("\nterm = 'u8'", "\nterm = 'skip 1, u8'")).unwrap();
+    fs::write(case.path("right"), right).unwrap();
+    case.out("migrate n --in-place --redb-layout wrong");
+    case.says("migrate n --in-place --redb-layout right", 12, &["do not start the node"]);
+    case.run(0, "raftlog rollback n && raftlog migrate n --in-place --redb-layout right");
+}
+
+#[test]
+fn a_fastlog_whose_placeholder_was_replaced_is_not_called_unused() {
+    let case = Case::empty();
+    write_node(&case, "n", &[("hard_state", br#"{"current_term":7,"voted_for":3}"#)]);
+    case.run(0, "cp n/raft.redb old.redb && raftlog migrate n --in-place && raftlog discard n");
+    let database = Database::open(case.path("old.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    transaction.open_table(LOG).unwrap().retain(|index, _| index < 5).unwrap();
+    transaction.open_table(LOG).unwrap().insert(5, &row(30)[..]).unwrap();
+    transaction.commit().unwrap();
+    drop(database);
+    case.run(0, "mv old.redb n/raft.redb");
+    case.says("migrate n --in-place", 12, &["do not delete either log"]);
+}
+
+#[test]
+fn a_recreated_state_file_does_not_pass_for_the_one_that_was_split_off() {
+    let orders = TableDefinition::<&str, &str>::new("orders");
+    for is_purged in [false, true] {
+        let case = Case::empty();
+        write_node(&case, "n", &[("hard_state", br#"{"current_term":7,"voted_for":3}"#)]);
+        let database = Database::open(case.path("n/raft.redb")).unwrap();
+        let transaction = database.begin_write().unwrap();
+        transaction.open_table(orders).unwrap().insert("first", "paid").unwrap();
+        transaction.open_table(LOG).unwrap().retain(|index, _| !is_purged || index > 9).unwrap();
+        transaction.commit().unwrap();
+        drop(database);
+        case.out("migrate n --in-place --other-tables-to n/state.redb");
+
+        case.remove("n/state.redb");
+        let database = Database::create(case.path("n/state.redb")).unwrap();
+        if is_purged {
+            let transaction = database.begin_write().unwrap();
+            transaction.open_table(orders).unwrap();
+            transaction.commit().unwrap();
+        }
+        drop(database);
+        case.says("verify n", 3, &["R118"]);
+        case.says("rollback n", 12, &["state machine"]);
+    }
+}
+
+#[test]
 fn a_young_log_that_fits_postcard_and_bincode_is_asked_about_its_commit_index() {
     let case = Case::empty();
     let logs = TableDefinition::<(u64, u64), &[u8]>::new("shard_log");

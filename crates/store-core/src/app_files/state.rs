@@ -256,9 +256,19 @@ pub(super) fn codec_of(group: &LogState) -> ValueCodec {
     GroupLayout::of(group).map_or(ValueCodec::Raw, |layout| layout.codec())
 }
 
+/// The entry before the first one, if the application had deleted entries without recording that.
+fn purged_without_mark(group: &LogState) -> Option<LogIndex> {
+    if !RedbNote::read(&group.note).was_purged_without_mark(group) {
+        return None;
+    }
+    // A new cluster on raft-rs has no entry 1.
+    group.bounds?.first().previous().filter(|purged| purged.0 > 1)
+}
+
 fn extents(groups: &[(GroupId, LogState)]) -> Vec<Extent> {
     let of_group = |(id, state): &(GroupId, LogState)| {
-        let purged = purged_up_to(state).filter(|index| index.0 > 0);
+        let purged = purged_up_to(state).or_else(|| purged_without_mark(state));
+        let purged = purged.filter(|index| index.0 > 0);
         let codec = codec_of(state);
         Some(Extent { id: id.clone(), purged, last: last_index(state).or(purged)?, codec })
     };

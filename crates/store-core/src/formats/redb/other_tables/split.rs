@@ -274,15 +274,15 @@ pub(crate) fn has_only_tables_of(file: &RedbFile, state: &LogState) -> bool {
     })
 }
 
-/// Whether `file` has rows in tables of its own, but none of the tables that were split off from the log
-/// with this `state`. It is then another store, unless the application has replaced all those tables.
+/// Whether `file` has none of the tables that were split off from the log with this `state`, and has either
+/// rows in other tables or no table at all. It is then another store, unless the application has replaced all those tables.
 pub(crate) fn lacks_split_tables(file: &RedbFile, state: &LogState) -> bool {
     let wanted = RedbNote::read(&state.note).split_tables;
     if wanted.is_empty() || wanted.iter().any(|name| file.table(name).is_some()) {
         return false;
     }
     let has_rows = file.tables.iter().any(|table| table.definition.rows > 0);
-    has_rows && !has_only_tables_of(file, state)
+    file.tables.is_empty() || (has_rows && !has_only_tables_of(file, state))
 }
 
 /// The schema of a log in a named encoding, the tables that are not its own, and those that it shares.
