@@ -119,13 +119,17 @@ fn a_killed_state_machine_keeps_the_writes_in_its_write_ahead_log() {
     }
 }
 
-/// The peak resident memory of the whole process while `work` runs, which includes that of SQLite.
+/// The peak resident memory of the whole process while `work` runs, which includes that of SQLite. The
+/// pages of the program itself are left out, because kernels differ in how many of them they map.
 fn peak_mib(work: impl FnOnce()) -> u64 {
     fs::write("/proc/self/clear_refs", "5").unwrap();
     work();
     let status = fs::read_to_string("/proc/self/status").unwrap();
-    let peak = status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1);
-    peak.unwrap().parse::<u64>().unwrap().div_ceil(1024)
+    let kib = |name: &str| {
+        let value = status.split_whitespace().skip_while(|word| *word != name).nth(1);
+        value.unwrap().parse::<u64>().unwrap()
+    };
+    (kib("VmHWM:") - kib("RssFile:")).div_ceil(1024)
 }
 
 #[test]
