@@ -2,8 +2,8 @@
 //! machine can do.
 //!
 //! Engines: a cell is one measurement of one engine, for example appends of 1 KiB to FastLog.
-//! [`choice`] lists the cells. [`rounds`] measures each cell once in every round, in a new process
-//! with an empty directory. [`measure`] runs in that process.
+//! `choice` lists the cells. `rounds` measures each cell once in every round, in a new process
+//! with an empty directory. `measure` runs in that process.
 //!
 //! Jobs: a job is a raftlog command, such as `migrate`, run on a generated log. Each job is
 //! compared with its limit, the minimum work that the job needs: a copy with a sync, a read with
