@@ -28,7 +28,7 @@ ADAPTERS = ["raftlog-openraft", "raftlog-raft-rs"]
 RUSTDOC_FLAGS = "-D warnings -Z unstable-options --output-format=json --document-hidden-items"
 FUNCTIONS = {"function", "macro", "constant", "static"}
 # Only our adapters implement the trait `Adapter`, so no user needs its supertrait `From<Group>`.
-EXCEPTIONS = {("raftlog_embed::program::Adapter", "raftlog_embed::group::Group")}
+EXCEPTIONS = {("raftlog_embed::log::adapter::Adapter", "raftlog_embed::group::Group")}
 
 
 @dataclass(frozen=True)

@@ -55,7 +55,7 @@ impl Histogram {
         self.per_mille(percent.saturating_mul(10))
     }
 
-    /// As [`Histogram::percentile`], in thousandths.
+    /// The value that `share` thousandths of all numbers do not exceed, or up to 1.6 % more.
     pub fn per_mille(&self, share: u64) -> u64 {
         let wanted = u128::from(self.count) * u128::from(share);
         let mut seen = 0u128;

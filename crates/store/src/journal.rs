@@ -270,7 +270,7 @@ impl Recorded {
     /// The contents of that file.
     ///
     /// # Errors
-    /// If they are larger than [`BYTES_MAX`], and so could not be read again.
+    /// If they are larger than `BYTES_MAX`, and so could not be read again.
     pub fn to_bytes(&self) -> io::Result<Vec<u8>> {
         let mut journal = self.journal.clone();
         for path in journal.paths_mut() {

@@ -189,7 +189,7 @@ impl<'s> Window<'s> {
 
     /// Like [`Window::at`], but also keeps the already buffered bytes in `keep_from..offset`, so
     /// that the caller can return to them without another read. They are dropped if they exceed
-    /// [`KEPT_BYTES_MAX`].
+    /// `KEPT_BYTES_MAX`.
     #[inline]
     pub fn at_keeping(
         &mut self,

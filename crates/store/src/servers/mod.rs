@@ -49,6 +49,7 @@ pub mod undo;
 #[doc(hidden)]
 use raftlog_model::Remedy;
 
+#[doc(hidden)]
 pub use advice::Advisor;
 pub(crate) use commands::Commands;
 pub(crate) use commands::is_of_known_server;

@@ -101,10 +101,10 @@ impl RecordKinds {
         (self.name)(kind).map_or_else(|| format!("type {kind}"), str::to_owned)
     }
 
-    /// Also returns what [`each`] does.
+    /// Also returns the offset from which on the file cannot be read, if it is damaged.
     ///
     /// # Errors
-    /// As [`each`].
+    /// Those of the file, and `Stopped`.
     pub fn sums(
         &self,
         file: &StateFile,
@@ -127,7 +127,7 @@ impl RecordKinds {
     /// Visits the records that have a `wanted` name.
     ///
     /// # Errors
-    /// As [`each`].
+    /// Those of the file and of the visitor, and `Stopped`.
     pub fn search(
         &self,
         file: &StateFile,
