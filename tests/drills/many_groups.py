@@ -38,7 +38,7 @@ class Ranges(Cluster):
         self.on_fastlog: set[int] = set()
         self.lost_writes: set[int] = set()
         self.never_on_redb: set[int] = set()
-        # Imported nodes with only such purge marks as (5, 5), which do not show where the index is.
+        # Converted nodes with only such purge marks as (5, 5), which do not show where the index is.
         self.with_unordered_marks: set[int] = set()
 
     def call(self, command: str, codes: tuple[int, ...] = (0,), **more: object) -> str:
@@ -86,7 +86,7 @@ def check_healthy(cluster: Ranges) -> None:
 
 def convert(cluster: Ranges, node: int, conversion: str) -> None:
     before = cluster.replicas(node)
-    if conversion == "import_groups_from" and all(replica["first"] - 1 == replica["base_term"] for replica in before):
+    if conversion in ("import_groups_from", "migrate") and all(replica["first"] - 1 == replica["base_term"] for replica in before):
         cluster.with_unordered_marks.add(node)
     if conversion == "migrate":
         cluster.raftlog(f"migrate n{node} --to fastlog --in-place --other-tables-to n{node}/state.redb", (0, WARNING))
