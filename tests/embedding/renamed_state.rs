@@ -146,3 +146,19 @@ fn a_renamed_store_that_has_applied_more_may_have_other_tables() {
     });
     shell.run(0, "raftlog discard n1");
 }
+
+#[test]
+fn other_tables_are_a_warning_only_before_the_first_start() {
+    fn rename_tables(transaction: &WriteTransaction) {
+        transaction.rename_table(STATE, TableDefinition::<&str, &[u8]>::new("orders")).unwrap();
+    }
+    for (has_run, code) in [(false, 3), (true, 0)] {
+        let shell = converted(has_run);
+        put_changed_store(&shell, rename_tables);
+        shell.prints(
+            code,
+            "mv n1/cache.redb n1/state.redb && raftlog verify n1 -v",
+            "none of the tables",
+        );
+    }
+}
