@@ -350,8 +350,7 @@ fn two_histories(logs: &TwoLogs, fastlog: &dyn Store, files: &AppFiles) -> Store
     let path = logs.fastlog.display();
     let what = format!("this log has entries or a purge mark that {path} lacks");
     // Behind a placeholder, the FastLog was the node's only log, even if no application has opened it.
-    let had_placeholder = files.record.as_ref().is_some_and(|record| record.has_placeholder);
-    let next_step = if had_placeholder || has_run(fastlog) {
+    let next_step = if files.had_placeholder() || has_run(fastlog) {
         format!(
             "do not delete either log. If there are other voters, let this node rejoin under a new id. \
              Only if it is the sole voter, choose one log. The writes that only the other log has are \

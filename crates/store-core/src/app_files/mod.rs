@@ -195,6 +195,11 @@ impl AppFiles {
         state.path.as_deref()
     }
 
+    /// Whether the FastLog records that a placeholder has replaced its old log.
+    pub fn had_placeholder(&self) -> bool {
+        self.record.as_ref().is_some_and(|record| record.has_placeholder)
+    }
+
     /// Whether the application has shown that it does without the recorded store of its state machine.
     pub fn has_dropped_state(&self, fs: &dyn Fs) -> bool {
         let Some(record) = &self.record else { return false };

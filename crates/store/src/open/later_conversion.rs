@@ -128,7 +128,7 @@ fn judge_stray_log(fs: &dyn Fs, log: &Path, redb: &dyn Store, other: &OpenStore)
         && is_same_place(fs, old_log, log)
     {
         // A log in the place of a placeholder need not descend from the log that was converted.
-        has_lost_placeholder = had_placeholder(&files);
+        has_lost_placeholder = files.had_placeholder();
         match Succession::of(redb, fastlog) {
             // Without a placeholder, a newer vote alone is harmless: a conversion in place keeps it.
             Some(Succession::Diverged)
@@ -173,13 +173,13 @@ pub fn check_old_log(
         return None;
     }
     if fs.symlink_metadata(old_log).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-        return had_placeholder(&files).then(|| OldLogFinding::note(missing_placeholder(old_log)));
+        return files.had_placeholder().then(|| OldLogFinding::note(missing_placeholder(old_log)));
     }
 
     let fastlog = opened.store.as_ref();
     let is_beside = is_same_place(fs.as_ref(), parent_of(old_log), parent_of(&files.fastlog));
     let mut unused = None;
-    if is_beside && !had_placeholder(&files) {
+    if is_beside && !files.had_placeholder() {
         match check_old_file(fs, &files, old_log, fastlog, before_start) {
             Some(found) if has_run(fastlog) => return Some(found),
             note => unused = note,
@@ -190,7 +190,7 @@ pub fn check_old_log(
         return None;
     }
     // A conversion into another directory may be a trial, which has writes that nobody needs.
-    let is_in_node = is_beside || (had_placeholder(&files) && files.original.is_none());
+    let is_in_node = is_beside || (files.had_placeholder() && files.original.is_none());
     match Succession::of(old.store.as_ref(), fastlog)? {
         Succession::FastLogIsCurrent => unused,
         Succession::FastLogIsOutdated => {
@@ -277,10 +277,6 @@ pub fn outdated_conversion(
     let strays = findings.filter(|finding| finding.code == Code::STRAY_FILES);
     let strays = strays.filter_map(|finding| finding.file().map(Path::to_path_buf));
     [usual_fastlog(log)].into_iter().chain(strays).find(|path| is_outdated(path) == Some(true))
-}
-
-fn had_placeholder(files: &AppFiles) -> bool {
-    files.record.as_ref().is_some_and(|record| record.has_placeholder)
 }
 
 /// This is no error, because each log is intact, and can be backed up, converted and restored.

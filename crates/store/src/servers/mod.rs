@@ -46,7 +46,6 @@ pub mod state_machine;
 #[doc(hidden)]
 pub mod undo;
 
-#[doc(hidden)]
 use raftlog_model::Remedy;
 
 #[doc(hidden)]
