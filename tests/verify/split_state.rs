@@ -302,3 +302,17 @@ fn neither_a_revert_nor_a_restore_drops_rows_that_no_entry_explains() {
         shell.run(0, &format!("{command} --allow-loss entries"));
     }
 }
+
+#[test]
+fn a_backup_of_only_the_converted_log_does_not_replace_the_other_rows() {
+    let shell = Case::empty();
+    shell.run(0, &format!("mkdir v && cp {}/rust-app/raft.redb v", fixtures().display()));
+    shell.run(0, "cp -a v only && raftlog migrate only --in-place && raftlog backup only b.tar");
+    shell.run(0, "raftlog restore b.tar v --in-place --dry-run");
+
+    put_row(&shell, "v/raft.redb", "orders");
+    for form in ["true", "raftlog migrate v --in-place --other-tables-to v/state.redb"] {
+        shell.run(0, form);
+        shell.prints(12, "raftlog restore b.tar v --in-place", "only the node's state file has");
+    }
+}

@@ -1,6 +1,7 @@
 //! Compares what an application keeps in redb besides its log, before and after a change.
 //!
 //! - A key such as `node_id` with another value shows that the new files are another node's.
+//! - All other rows are lost if the new files are a FastLog without any store for them.
 //! - If both logs end at the same entries, no entry explains a difference between the other rows. The
 //!   application has written those rows itself, or has applied more, and they count as lost.
 
@@ -36,6 +37,24 @@ impl<'v> Version<'v> {
         let file = file.filter(|file| kind_of_store(fs, file) == Some(StoreKind::Redb));
         OwnRows { fs: self.fs, log: self.log.opened.store.as_ref(), file }
     }
+
+    /// Whether the log shares its redb file with other rows, or such rows were split off and still exist.
+    fn has_other_rows(self) -> bool {
+        if self.log.format() == Format::Redb {
+            return self.log.opened.store.other_contents().iter().any(|(_, rows)| *rows > 0);
+        }
+        let files = Input::from(&self.log.opened).app_files(self.fs.as_ref());
+        let had_rows = files.and_then(|files| files.state).is_some_and(|state| !state.was_empty);
+        had_rows && self.own_rows().file.is_some()
+    }
+
+    /// Whether this is a FastLog with neither a state machine, nor an imported store, nor its old log.
+    fn is_only_log(self) -> bool {
+        let files = Input::from(&self.log.opened).app_files(self.fs.as_ref());
+        files.is_some_and(|files| {
+            files.had_placeholder() && files.state.is_none() && files.base.is_none()
+        })
+    }
 }
 
 /// Adds to `forgone` what the rows of the application show.
@@ -55,6 +74,7 @@ pub(super) fn add_losses(
     {
         forgone.stranger = Some(format!("its key {key} has another value than the node's"));
     }
+    forgone.state |= before.has_other_rows() && after.is_only_log();
     // The same consent covers entries and rows, so the rows are read only if it is not needed yet.
     if !forgone.losses().entries
         && have_same_ends(before.log, after.log)
