@@ -83,6 +83,7 @@ const ARCHITECTURE: [(&str, Layers); 6] = [
             &["write"],
             &["running"],
             &["bulk", "log"],
+            &["record_store"],
         ],
     ),
     (

@@ -122,6 +122,7 @@ fn the_anchor_has_the_documented_bytes() {
             segment_bytes: 64 << 20,
         },
         default_level: None,
+        has_own_records: false,
         created_unix_ms: 1_764_000_000_000,
         created_by: "raftlog 0.1.0".to_owned(),
     };

@@ -15,11 +15,11 @@ use std::time::Duration;
 use crate::error::{Error, Refusal};
 use crate::files::early_sync::EarlySync;
 use crate::format::{
-    FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, Payload, REUSABLE_BYTES_MAX, SECTOR_BYTES,
-    SegmentNo, content_len,
+    FRAME_HEADER_BYTES, FRAMES_OFFSET, GroupNo, OWN_RECORDS_SCHEMA, Payload, REUSABLE_BYTES_MAX,
+    SECTOR_BYTES, SegmentNo, content_len,
 };
 use crate::options::{Fill, Options, Stepping};
-use crate::running::open::{Opened, Opener};
+use crate::running::open::{Opened, Opener, RecordsOf};
 use crate::write::tail::{Tail, check_size};
 use crate::write::writer::Writer;
 use raftlog_model::{AsEntryRef, Entry, EntryRef, GroupId, IndexRange, LogState};
@@ -105,7 +105,15 @@ impl BulkWriter {
             ..options.clone()
         };
         let clock = FixedClock(created);
-        let opener = Opener { vfs, clock: &clock, dir, options: &options, bulk: true, meter: None };
+        let opener = Opener {
+            vfs,
+            clock: &clock,
+            dir,
+            options: &options,
+            records: RecordsOf::Either,
+            bulk: true,
+            meter: None,
+        };
         let Opened { writer, lock, .. } = opener.create()?;
         Ok(BulkWriter {
             writer,
@@ -137,6 +145,9 @@ impl BulkWriter {
         let mut payload = Payload::default();
         payload.state(group, id, state, &state.stable)?;
         check_size(&payload)?;
+        if state.schema.as_deref() == Some(OWN_RECORDS_SCHEMA) {
+            self.writer.syncs.update_anchor(|anchor| anchor.has_own_records = true)?;
+        }
         let start = self.pending.bytes().len();
         self.pending.add_frames_of(&payload);
         self.names.insert(id.clone(), group);

@@ -12,6 +12,7 @@ mod encode;
 mod entry;
 mod frame;
 mod gap;
+mod own_records;
 mod place;
 mod sector;
 mod wire;
@@ -30,6 +31,8 @@ pub(crate) use frame::records_of_checked;
 #[doc(hidden)]
 pub use frame::{Found, Frame, FrameType, seal_frame};
 pub(crate) use gap::Gap;
+#[doc(hidden)]
+pub use own_records::{OWN_RECORDS_SCHEMA, own_key, split_own_key};
 pub(crate) use place::{FramePlace, Point};
 pub(crate) use sector::NewerField;
 pub use sector::Settings;
@@ -38,12 +41,14 @@ pub use sector::{Anchor, SectorError, SegmentHeader, SyncSlot};
 #[doc(hidden)]
 pub use wire::Malformed;
 
-/// The version number in every sector, except in the anchor slots of a log with gaps. Format 2 only
+/// The version number in every sector, except in the anchor slots of formats 3 and 4. Format 2 only
 /// adds record types, so it uses the same number.
 #[doc(hidden)]
 pub const FORMAT_VERSION: u32 = 1;
 /// The version number in an anchor slot while the log has gaps.
 pub(crate) const VERSION_WITH_GAPS: u32 = 3;
+/// The version number in an anchor slot of a log with the application's own records.
+pub(crate) const VERSION_WITH_OWN_RECORDS: u32 = 4;
 
 /// Size of a disk sector. Segment headers, sync slots and anchor slots fill one sector each.
 #[doc(hidden)]

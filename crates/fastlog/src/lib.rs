@@ -20,6 +20,7 @@
 
 // The map of the crate. Each row uses only the rows below it.
 //
+//   record_store/      the calls of a BoltDB-style store, on a running log
 //   log, bulk          the entry points: a running log, and the writer for conversions
 //   running/           a log that many threads share. Its `mod.rs` follows an append to its sync
 //   write/             frames onto the disk, and the space for them
@@ -53,6 +54,7 @@ pub mod paths;
 pub mod placeholder;
 pub mod policy;
 mod read;
+mod record_store;
 mod replay;
 mod reports;
 mod running;
@@ -93,6 +95,7 @@ pub use read::range::{SpanReader, SpanVisitor};
 pub use read::records::{RecordView, Standing};
 #[doc(hidden)]
 pub use read::view::{Counts, LogView};
+pub use record_store::{RecordError, RecordStore, Row, Transaction};
 #[doc(hidden)]
 pub use replay::walk::OpeningWatch;
 pub use reports::{Purged, RecoveryReport, TornTail};

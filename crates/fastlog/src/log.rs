@@ -8,6 +8,7 @@ mod replacing;
 
 pub use replacing::REDB_LAYOUT_KEY;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::running::watchers::Watcher;
 use crate::support::threads::{Mutex, lock};
 use crate::support::watermarks::{OpNo, Watermarks};
 use crate::tables::batch::Batch;
-use raftlog_model::{Entry, GroupId, HardState, IndexRange, LogIndex, LogState, Term};
+use raftlog_model::{Entry, GroupId, HardState, IndexRange, LogIndex, LogState, SharedBytes, Term};
 
 /// A log for many Raft groups in one directory. Share it by reference or in an `Arc`; all methods
 /// may be called at the same time, and readers do not wait for disk writes.
@@ -319,6 +320,32 @@ impl FastLog {
     #[doc(hidden)]
     pub fn raft_state(&self, group: GroupNo) -> Option<LogState> {
         Some(self.core.state().tables.group(group)?.raft_state())
+    }
+
+    /// The range of a group's entries; `None` if there are none.
+    pub(crate) fn bounds(&self, group: GroupNo) -> Option<IndexRange> {
+        self.core.state().tables.group(group)?.bounds
+    }
+
+    /// The value of one stable key.
+    pub(crate) fn stable_value(&self, group: GroupNo, key: &[u8]) -> Option<SharedBytes> {
+        Some(self.core.state().tables.group(group)?.keys().get(key)?.bytes.clone())
+    }
+
+    /// The stable keys that begin with `prefix`, without that prefix.
+    pub(crate) fn stable_with_prefix(
+        &self,
+        group: GroupNo,
+        prefix: &[u8],
+    ) -> BTreeMap<Vec<u8>, SharedBytes> {
+        let state = self.core.state();
+        let Some(group) = state.tables.group(group) else { return BTreeMap::new() };
+        let from_prefix = group.keys().range(prefix.to_vec()..);
+        from_prefix
+            .map_while(|(key, value)| {
+                Some((key.strip_prefix(prefix)?.to_vec(), value.bytes.clone()))
+            })
+            .collect()
     }
 
     /// A group's part of [`Counters::live_bytes`]; 0 if there is no such group.

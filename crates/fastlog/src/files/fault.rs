@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::error::{ApplyError, Error};
 use crate::format::{
     FORMAT_VERSION, FRAME_HEADER_BYTES, Found, Masked, NewerField, SectorError, SegmentNo,
-    Sequence, VERSION_WITH_GAPS,
+    Sequence, VERSION_WITH_OWN_RECORDS,
 };
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, Place};
 
@@ -142,7 +142,7 @@ pub(crate) fn newer_error(path: &Path, what: &str, value: u64) -> Error {
 fn unsupported(path: &Path, what: &str) -> Error {
     let what = format!(
         "{what} comes from a newer version of raftlog; this one supports format version \
-         {VERSION_WITH_GAPS} and earlier ones"
+         {VERSION_WITH_OWN_RECORDS} and earlier ones"
     );
     Error::Unsupported { path: path.to_owned(), what }
 }

@@ -13,6 +13,7 @@
 use crate::format::{
     ANCHOR_MAGIC, FORMAT_VERSION, FramePlace, LogUid, Masked, PAGE_BYTES, SECTOR_BYTES,
     SEGMENT_MAGIC, SYNC_MAGIC, SYNC_PAGE_OFFSET, Salt, SegmentNo, Sequence, VERSION_WITH_GAPS,
+    VERSION_WITH_OWN_RECORDS,
 };
 use crate::policy::{Flush, Strategy};
 use raftlog_model::Durability;
@@ -154,6 +155,8 @@ pub struct Anchor {
     pub settings: Settings,
     /// The level of a start that sets none, if the conversion that wrote the log has chosen one.
     pub default_level: Option<Durability>,
+    /// Whether the log has the application's own records in place of a HardState.
+    pub has_own_records: bool,
     /// When the store was created, in milliseconds since 1970.
     pub created_unix_ms: u64,
     /// Program and version that created the store.
@@ -246,6 +249,9 @@ impl Anchor {
             sector.put(BASE_SEGMENT_AT, &segment.0.to_le_bytes());
             sector.put(BASE_OFFSET_AT, &offset.to_le_bytes());
         }
+        if self.has_own_records {
+            sector.put(VERSION_AT, &VERSION_WITH_OWN_RECORDS.to_le_bytes());
+        }
         sector.put(32, &self.counter.to_le_bytes());
         sector.put(40, &self.oldest.0.to_le_bytes());
         sector.put(48, &self.newest.0.to_le_bytes());
@@ -292,6 +298,7 @@ impl Anchor {
             clean: sector.u32_at(FLAGS_AT) & FLAG_CLEAN != 0,
             settings: sector.settings()?,
             default_level: sector.default_level()?,
+            has_own_records: sector.u32_at(VERSION_AT) == VERSION_WITH_OWN_RECORDS,
             created_unix_ms: sector.u64_at(88),
             created_by: sector.created_by(),
         })
@@ -303,7 +310,11 @@ impl Anchor {
         let sector = Sector(*bytes);
         let segment = SegmentNo(sector.u64_at(BASE_SEGMENT_AT));
         let offset = sector.u64_at(BASE_OFFSET_AT);
-        let has_gaps = sector.u32_at(VERSION_AT) == VERSION_WITH_GAPS;
+        let has_gaps = match sector.u32_at(VERSION_AT) {
+            VERSION_WITH_GAPS => true,
+            VERSION_WITH_OWN_RECORDS => segment != SegmentNo(0),
+            _ => false,
+        };
         has_gaps.then_some(FramePlace { segment, offset })
     }
 }
@@ -385,8 +396,9 @@ impl Sector {
             return Err(SectorError::Checksum { stored, computed });
         }
         let version = self.u32_at(VERSION_AT);
-        let is_anchor_with_gaps = magic == ANCHOR_MAGIC && version == VERSION_WITH_GAPS;
-        if version != FORMAT_VERSION && !is_anchor_with_gaps {
+        let is_later_anchor = magic == ANCHOR_MAGIC
+            && matches!(version, VERSION_WITH_GAPS | VERSION_WITH_OWN_RECORDS);
+        if version != FORMAT_VERSION && !is_later_anchor {
             return Err(SectorError::Version(version));
         }
         let flags = self.u32_at(FLAGS_AT);
@@ -463,6 +475,7 @@ mod tests {
                 segment_bytes: 64 << 20,
             },
             default_level: Some(Durability::Mid),
+            has_own_records: false,
             created_unix_ms: 1_764_000_000_000,
             created_by: "raftlog 0.1.0".to_owned(),
         }

@@ -8,7 +8,7 @@ use crate::counters::SyncMeter;
 use crate::error::Error;
 use crate::options::{Options, Stepping};
 use crate::running::core::{Core, Threads};
-use crate::running::open::{Opened, Opener};
+use crate::running::open::{Opened, Opener, RecordsOf};
 use crate::support::events;
 use crate::support::threads::{Mutex, lock};
 use raftlog_vfs::os::{OsClock, OsFs};
@@ -26,7 +26,7 @@ impl FastLog {
         dir: &Path,
         options: &Options,
     ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, options, |opener| opener.create())
+        FastLog::start(vfs, clock, dir, options, RecordsOf::Engine, |opener| opener.create())
     }
 
     /// Opens the log in the directory `dir`, or creates it when the directory is missing or empty.
@@ -42,7 +42,8 @@ impl FastLog {
     ///
     /// # Errors
     /// `NotFound`; `Locked` if another process is using the log; `Fault` if synced data is damaged
-    /// or missing (the files are left unchanged); `Unsupported` for another format version; `Refused`
+    /// or missing (the files are left unchanged); `Unsupported` for another format version, or for the
+    /// log of a [`RecordStore`](crate::RecordStore); `Refused`
     /// if the log was converted from a redb file that is still beside it; `Io`.
     pub fn open(
         vfs: Arc<dyn Vfs>,
@@ -50,7 +51,7 @@ impl FastLog {
         dir: &Path,
         options: &Options,
     ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, options, |opener| opener.open())
+        FastLog::start(vfs, clock, dir, options, RecordsOf::Engine, |opener| opener.open())
     }
 
     /// Opens the log in the directory `dir`, or creates it when the directory is missing or empty.
@@ -63,21 +64,41 @@ impl FastLog {
         dir: &Path,
         options: &Options,
     ) -> Result<FastLog, Error> {
-        FastLog::start(vfs, clock, dir, options, |opener| opener.open_or_create())
+        FastLog::start(vfs, clock, dir, options, RecordsOf::Engine, |opener| {
+            opener.open_or_create()
+        })
     }
 
-    fn start(
+    /// Like [`FastLog::open`], but also for a log with the application's own records. No node may run on
+    /// the result.
+    ///
+    /// # Errors
+    /// As [`FastLog::open`].
+    #[doc(hidden)]
+    pub fn open_to_amend(
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,
         dir: &Path,
         options: &Options,
+    ) -> Result<FastLog, Error> {
+        FastLog::start(vfs, clock, dir, options, RecordsOf::Either, |opener| opener.open())
+    }
+
+    pub(super) fn start(
+        vfs: Arc<dyn Vfs>,
+        clock: Arc<dyn Clock>,
+        dir: &Path,
+        options: &Options,
+        records: RecordsOf,
         open: fn(Opener<'_>) -> Result<Opened, Error>,
     ) -> Result<FastLog, Error> {
         let options = &options.limited();
         // An absolute path stays valid when the process changes its working directory.
         let dir = &std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
         let meter = Some(Arc::new(SyncMeter::new(Arc::clone(&clock))));
-        let opened = open(Opener { vfs, clock: clock.as_ref(), dir, options, bulk: false, meter })?;
+        let opener =
+            Opener { vfs, clock: clock.as_ref(), dir, options, records, bulk: false, meter };
+        let opened = open(opener)?;
         let settings = opened.settings;
         let mut report = opened.report.clone();
         let core = Core::new(opened, clock, options, &mut report);

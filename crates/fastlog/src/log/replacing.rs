@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 use super::FastLog;
 use crate::error::{Error, Refusal};
-use crate::format::{ANCHOR_FILE, GroupNo};
+use crate::format::{ANCHOR_FILE, GroupNo, OWN_RECORDS_SCHEMA};
 use crate::neighbours::lost_log;
 use crate::options::Options;
 use crate::paths::{absolute, is_same_place, with_suffix};
 use crate::placeholder::{self, Contents};
+use crate::running::open::RecordsOf;
 use crate::tables::batch::Batch;
 use raftlog_model::{GroupId, IoError, StableValue};
 use raftlog_vfs::os::{OsClock, OsFs};
@@ -34,6 +35,9 @@ const OLD_LOG_IS_USABLE: &str = "expected the placeholder that keeps the old bui
     --in-place`, where DIR is its data directory. If the state machine is in this file, add \
     `--other-tables-to FILE`, and open the state machine from FILE. If the old log is not a redb \
     file, convert it, and then move it away";
+const OLD_LOG_NEEDS_OWN_RECORDS: &str = "expected the placeholder that keeps the old build from \
+    starting, found another file or a directory. Stop the node and run `raftlog migrate DIR --in-place \
+    --own-records`, where DIR is its data directory";
 
 /// What is at the path of the old log.
 enum OldPath {
@@ -58,7 +62,8 @@ impl FastLog {
     ///
     /// # Errors
     /// `NotFound` if `dir` has no log, but `old` shows that the node is not new; `Unsupported` if the
-    /// old log is still beside the FastLog, or if the log has several groups; `Refused` if the
+    /// old log is still beside the FastLog, or if the log has several groups or is that of a
+    /// [`RecordStore`](crate::RecordStore); `Refused` if the
     /// placeholder leads to another log; otherwise as [`FastLog::open_or_create`], whose search for
     /// other logs also covers the directory of `old`.
     pub fn on_disk_replacing(
@@ -73,8 +78,7 @@ impl FastLog {
     /// Stores the text of a layout file, unless the group already has the same text.
     fn store_redb_layout(&self, group: GroupNo, layout: &str) -> Result<(), Error> {
         let layout = StableValue::bytes(layout.as_bytes());
-        let stored = self.state(group).and_then(|mut state| state.stable.remove(REDB_LAYOUT_KEY));
-        if stored.as_ref() == Some(&layout) {
+        if self.stable_value(group, REDB_LAYOUT_KEY).as_ref() == Some(&layout.bytes) {
             return Ok(());
         }
         let mut batch = Batch::new();
@@ -92,7 +96,8 @@ impl Options {
         redb_layout: Option<&str>,
     ) -> Result<(FastLog, GroupNo), Error> {
         let fs = Arc::new(OsFs);
-        self.open_replacing(fs, Arc::new(OsClock), dir.as_ref(), old.as_ref(), redb_layout)
+        let clock = Arc::new(OsClock);
+        self.open_replacing(fs, clock, dir.as_ref(), old.as_ref(), redb_layout, RecordsOf::Engine)
     }
 
     pub(crate) fn open_replacing(
@@ -102,13 +107,14 @@ impl Options {
         dir: &Path,
         old: &Path,
         redb_layout: Option<&str>,
+        records: RecordsOf,
     ) -> Result<(FastLog, GroupNo), Error> {
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&fs);
         let fs = fs.as_ref();
-        let old_path = OldPath::examine(fs, old, dir)?;
+        let old_path = OldPath::examine(fs, old, dir, records)?;
         let has_placeholder = matches!(old_path, OldPath::Placeholder(_));
         let log = if has_placeholder {
-            match self.open(vfs, clock, dir) {
+            match FastLog::start(vfs, clock, dir, self, records, |opener| opener.open()) {
                 Err(Error::NotFound { .. }) => return Err(lost_log(old)),
                 opened => opened?,
             }
@@ -124,11 +130,14 @@ impl Options {
             }
             let mut options = self.clone();
             options.neighbours.old_log = Some(old.to_owned());
-            options.open_or_create(vfs, clock, dir)?
+            FastLog::start(vfs, clock, dir, &options, records, |opener| opener.open_or_create())?
         };
         let group = match log.groups().as_slice() {
             [(_, only)] => *only,
             [] if has_placeholder => return Err(lost_log(old)),
+            [] if records == RecordsOf::Application => {
+                log.create_group_with(&GroupId::Unnamed, Some(OWN_RECORDS_SCHEMA), &[])?
+            }
             [] => log.create_group(&GroupId::Unnamed)?,
             several => {
                 let what = format!("expected one group, found {}", several.len());
@@ -155,14 +164,14 @@ impl Options {
 
 impl OldPath {
     /// Fails if the log in `dir` must not be opened beside what is at `old`.
-    fn examine(fs: &dyn Fs, old: &Path, dir: &Path) -> Result<OldPath, Error> {
+    fn examine(fs: &dyn Fs, old: &Path, dir: &Path, records: RecordsOf) -> Result<OldPath, Error> {
         if fs.symlink_metadata(old).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
             return Ok(OldPath::Missing);
         }
         // This fails for a link whose target is missing, because the old log may be on that disk.
         let found = fs.metadata(old).map_err(|error| IoError::new("access", old, error))?;
         if found.kind != FileKind::File {
-            return Err(usable_old_log(fs, old, dir));
+            return Err(usable_old_log(fs, old, dir, records));
         }
         if found.size_bytes == 0 {
             return Ok(OldPath::EmptyFile);
@@ -170,7 +179,7 @@ impl OldPath {
         let head = placeholder::read_head(fs.as_vfs(), old)
             .map_err(|error| IoError::new("read", old, error))?;
         let Some(contents) = Contents::parse(fs, old, &head) else {
-            return Err(usable_old_log(fs, old, dir));
+            return Err(usable_old_log(fs, old, dir, records));
         };
         if has_log(fs, &contents.fastlog) && !is_same_place(fs, &contents.fastlog, dir) {
             return Err(Refusal::MovedElsewhere { fastlog: contents.fastlog }.into());
@@ -214,12 +223,17 @@ fn has_log(fs: &dyn Fs, dir: &Path) -> bool {
     fs.metadata(&dir.join(ANCHOR_FILE)).is_ok()
 }
 
-fn usable_old_log(fs: &dyn Fs, old: &Path, dir: &Path) -> Error {
+fn usable_old_log(fs: &dyn Fs, old: &Path, dir: &Path, records: RecordsOf) -> Error {
     let path = old.to_owned();
+    let reason = if records == RecordsOf::Application {
+        OLD_LOG_NEEDS_OWN_RECORDS
+    } else {
+        OLD_LOG_IS_USABLE
+    };
     if !has_log(fs, dir) {
-        return Error::NotFound { path, reason: OLD_LOG_IS_USABLE };
+        return Error::NotFound { path, reason };
     }
-    let mut what = OLD_LOG_IS_USABLE.to_owned();
+    let mut what = reason.to_owned();
     if !is_same_place(fs, dir, &with_suffix(old, USUAL_SUFFIX)) {
         what += &format!(
             ". The FastLog has an unusual path, so give both paths in place of DIR: `raftlog \

@@ -12,7 +12,10 @@ use crate::files::anchor::AnchorSlots;
 use crate::files::archive;
 use crate::files::directory::Files;
 use crate::files::removed::Removed;
-use crate::format::{Anchor, ChainHead, GroupNo, LogUid, SegmentNo, Sequence, VERSION_WITH_GAPS};
+use crate::format::{
+    Anchor, ChainHead, GroupNo, LogUid, SegmentNo, Sequence, VERSION_WITH_GAPS,
+    VERSION_WITH_OWN_RECORDS,
+};
 use crate::read::range::{Lookup, PlacedEntry, RangeReader, Source, SpanReader};
 use crate::reports::TornTail;
 use crate::tables::groups::Tables;
@@ -107,9 +110,18 @@ impl LogView {
         self.tables.is_complete
     }
 
+    /// Whether the log has the application's own records in place of a HardState.
+    #[doc(hidden)]
+    pub fn has_own_records(&self) -> bool {
+        self.anchor().is_some_and(|anchor| anchor.has_own_records) || self.tables.has_own_records()
+    }
+
     /// The lowest format version that a reader of this log must know.
     #[doc(hidden)]
     pub fn format(&self) -> u32 {
+        if self.has_own_records() {
+            return VERSION_WITH_OWN_RECORDS;
+        }
         let has_gaps = self.anchor_slots.as_ref().is_some_and(|slots| slots.base.is_some());
         if has_gaps { VERSION_WITH_GAPS } else { self.tables.format }
     }

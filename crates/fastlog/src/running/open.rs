@@ -43,6 +43,26 @@ use raftlog_vfs::{Clock, Held, LockMode, OpenMode, Vfs, has_file_system_name, pa
 /// Maximum number of bytes that are zero-filled in advance at levels that do not sync each flush.
 const UNSYNCED_FILL_STEP_MAX: u64 = 64 << 10;
 
+const HAS_OWN_RECORDS: &str = "expected a log with a HardState, found one with the application's own \
+    records, whose term and vote only `RecordStore` reads. Open it with `RecordStore::on_disk_replacing`. \
+    For any other build, return to redb with `raftlog revert DIR`, or with `raftlog rollback DIR` if the \
+    node has run since its conversion, and convert it without --own-records. DIR is its data directory";
+const LACKS_OWN_RECORDS: &str = "expected a log with the application's own records, found one with a \
+    HardState, whose keys may have an outdated vote. Return to redb with `raftlog revert DIR`, or with \
+    `raftlog rollback DIR` if the node has run since its conversion. Then run `raftlog migrate DIR \
+    --in-place --own-records`, where DIR is its data directory";
+
+/// Who keeps the term and the vote of a log. Each would read an outdated vote in the other's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RecordsOf {
+    /// They are in the HardState.
+    Engine,
+    /// They are in the keys of a [`RecordStore`](crate::RecordStore).
+    Application,
+    /// The caller copies or amends the log, and runs no node on it.
+    Either,
+}
+
 /// A log that is locked and ready for writing.
 pub(crate) struct Opened {
     pub(crate) writer: Writer,
@@ -59,6 +79,7 @@ pub(crate) struct Opener<'a> {
     pub(crate) clock: &'a dyn Clock,
     pub(crate) dir: &'a Path,
     pub(crate) options: &'a Options,
+    pub(crate) records: RecordsOf,
     /// Whether the log is for a [`BulkWriter`](crate::BulkWriter), which syncs only at the end.
     pub(crate) bulk: bool,
     pub(crate) meter: Option<Arc<SyncMeter>>,
@@ -142,6 +163,15 @@ impl Opener<'_> {
         self.options.neighbours.check_source(self.vfs.as_ref(), self.dir, &group.note)
     }
 
+    fn check_records(&self, has_own_records: bool) -> Result<(), Error> {
+        let what = match self.records {
+            RecordsOf::Engine if has_own_records => HAS_OWN_RECORDS,
+            RecordsOf::Application if !has_own_records => LACKS_OWN_RECORDS,
+            _ => return Ok(()),
+        };
+        Err(Error::Unsupported { path: self.dir.to_owned(), what: what.to_owned() })
+    }
+
     /// Creates a log. The directory must be missing or empty.
     pub(crate) fn create(&self) -> Result<Opened, Error> {
         match self.paths()? {
@@ -191,6 +221,7 @@ impl Opener<'_> {
             settings,
             // The level of an application applies only to its own start.
             default_level: if self.bulk { self.options.level } else { None },
+            has_own_records: self.records == RecordsOf::Application,
             created_unix_ms: u64::try_from(wall).unwrap_or(u64::MAX),
             created_by: concat!("raftlog ", env!("CARGO_PKG_VERSION")).to_owned(),
         };
@@ -256,6 +287,10 @@ impl Opener<'_> {
         // 3. Decide whether the replay stopped at the end, at a torn tail or at damage.
         let verdict = judge(&mut walk, stop, anchor.newest)?;
         refuse_damage(&walk, &verdict)?;
+        let is_marked = anchor.has_own_records;
+        // The mark of a conversion may be only in the newer slot, which may be damaged.
+        let has_own_records = is_marked || walk.tables.has_own_records();
+        self.check_records(has_own_records)?;
         self.check_source(&walk.tables)?;
         let judged = self.clock.monotonic();
 
@@ -270,9 +305,12 @@ impl Opener<'_> {
         if writer.active.is_none() {
             self.finish_creation(&mut writer)?;
         }
-        if settings != recorded {
+        if settings != recorded || has_own_records != is_marked {
             // Tools display the mode, and the next start keeps the segment size.
-            writer.syncs.update_anchor(|anchor| anchor.settings = settings)?;
+            writer.syncs.update_anchor(|anchor| {
+                anchor.settings = settings;
+                anchor.has_own_records = has_own_records;
+            })?;
         }
 
         report.look = looked.saturating_sub(started);

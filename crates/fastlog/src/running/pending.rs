@@ -10,7 +10,7 @@ use crate::options::Options;
 use crate::running::committed::{GroupPosition, RemovedEntries};
 use crate::support::group_map::GroupMap;
 use crate::support::watermarks::{GroupOps, OpNo, Watermarks};
-use crate::tables::batch::{Batch, Change, Effect, GroupExtent, StatePart};
+use crate::tables::batch::{Batch, Change, Effect, GroupExtent};
 use crate::tables::groups::Tables;
 use crate::write::tail::check_size;
 use raftlog_model::{GroupId, HardState, LogIndex};
@@ -457,7 +457,7 @@ fn hard_state_after<'h>(
 #[inline(always)]
 fn changes_vote<'h>(change: &Change, before: impl Fn() -> Option<&'h HardState>) -> bool {
     match change {
-        Change::State { part, .. } => matches!(**part, StatePart::Key(_)),
+        Change::State { may_be_vote, .. } => *may_be_vote,
         Change::SetHardState(new) | Change::SetVote(new) => {
             before().is_none_or(|old| old.term != new.term || old.vote != new.vote)
         }

@@ -80,6 +80,8 @@ pub(crate) enum Change {
     State {
         part: Box<StatePart>,
         bytes: u64,
+        /// Whether the change is acknowledged like a vote.
+        may_be_vote: bool,
     },
     /// Creates a group, or changes its name.
     Name(GroupId),
@@ -216,7 +218,12 @@ impl Batch {
     }
 
     fn set_state(&mut self, group: GroupNo, part: StatePart, bytes: u64) {
-        self.effects.push(group, Change::State { part: Box::new(part), bytes });
+        let may_be_vote = matches!(part, StatePart::Key(_));
+        self.push_state(group, part, bytes, may_be_vote);
+    }
+
+    fn push_state(&mut self, group: GroupNo, part: StatePart, bytes: u64, may_be_vote: bool) {
+        self.effects.push(group, Change::State { part: Box::new(part), bytes, may_be_vote });
         self.changes_base = true;
     }
 
@@ -428,6 +435,20 @@ impl Batch {
     ) -> Result<(), Refusal> {
         self.payload.stable_put(group, key, value)?;
         self.set_state(group, StatePart::Key(key.to_vec()), key_bytes(key, value));
+        Ok(())
+    }
+
+    /// Like [`Batch::set_stable`], for a value with the same term and vote as the previous one. It is
+    /// acknowledged like an entry.
+    pub(crate) fn set_stable_without_vote(
+        &mut self,
+        group: GroupNo,
+        key: &[u8],
+        value: &StableValue,
+    ) -> Result<(), Refusal> {
+        self.payload.stable_put(group, key, value)?;
+        let may_be_vote = false;
+        self.push_state(group, StatePart::Key(key.to_vec()), key_bytes(key, value), may_be_vote);
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use super::*;
 use crate::BulkWriter;
 use crate::placeholder::{self, MAGIC};
+use crate::running::open::RecordsOf;
 use raftlog_vfs::Fs;
 
 const NEW: &str = "raft.redb.fastlog";
@@ -207,6 +208,7 @@ fn no_crash_strands_a_new_node_or_loses_its_placeholder() {
             Path::new("/new/log"),
             old,
             Some("text"),
+            RecordsOf::Engine,
         )
     };
     let assert_durable_placeholder = |fs: &SimFs| {

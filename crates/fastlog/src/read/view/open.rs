@@ -181,7 +181,11 @@ impl LogView {
         };
         let ends = walk.walked.iter().map(|(number, walked)| (*number, walked.end)).collect();
         let head = walk.head;
-        let tables = Arc::new(walk.tables);
+        let mut tables = walk.tables;
+        if slots.as_ref().and_then(AnchorSlots::newest).is_some_and(|it| it.has_own_records) {
+            tables.name_group_of_own_records();
+        }
+        let tables = Arc::new(tables);
         Ok(LogView {
             files,
             tables,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::format::{FramePlace, Op, SegmentNo};
+use crate::format::{FramePlace, OWN_RECORDS_SCHEMA, Op, SegmentNo};
 use crate::tables::base_bytes::key_bytes;
 use crate::tables::index::{EntryIndex, Span};
 use raftlog_model::{
@@ -121,6 +121,15 @@ impl Group {
             Op::SnapshotMarker(_) | Op::SnapshotNote(_) => self.snapshot.is_none(),
             _ => false,
         }
+    }
+
+    pub(crate) fn keys(&self) -> &StableMap {
+        &self.stable
+    }
+
+    /// Whether this is the group of a log with the application's own records.
+    pub(crate) fn has_own_records(&self) -> bool {
+        self.schema.as_deref() == Some(OWN_RECORDS_SCHEMA)
     }
 
     pub(super) fn has_key(&self, key: &[u8]) -> bool {

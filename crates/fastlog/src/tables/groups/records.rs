@@ -4,8 +4,8 @@
 use super::{Edit, Group, Tables, VERSION_WITH_COPIES_AND_PARTS};
 use crate::error::ApplyError;
 use crate::format::{
-    AnyRecord, EntriesRecord, FramePlace, GroupNo, Malformed, Op, Record, Records,
-    VERSION_WITH_GAPS,
+    AnyRecord, EntriesRecord, FramePlace, GroupNo, Malformed, OWN_RECORDS_SCHEMA, Op, Record,
+    Records, VERSION_WITH_GAPS,
 };
 use crate::tables::index::{EntryIndex, Span, spans_of};
 use raftlog_model::{GroupId, IndexRange, LogIndex, SharedBytes};
@@ -155,6 +155,22 @@ impl Tables {
         let id = GroupId::named(&format!("lost-{}", number.0));
         self.names.entry(id.clone()).or_insert(number);
         self.groups.get_or_default(number).id = id;
+    }
+
+    /// Defines the group of a log with own records again, if damage has taken its definition. Such a
+    /// log has no other group.
+    pub(crate) fn name_group_of_own_records(&mut self) {
+        let numbers = Vec::from_iter(self.names.values().copied());
+        if let [number] = numbers[..]
+            && !self.has_own_records()
+        {
+            self.name_group(number, GroupId::Unnamed, Some(OWN_RECORDS_SCHEMA), &[]);
+        }
+    }
+
+    /// Whether a group has the application's own records.
+    pub(crate) fn has_own_records(&self) -> bool {
+        self.groups.values().any(Group::has_own_records)
     }
 
     /// Appends the entries in `range` to a group. It first removes any existing entries from the

@@ -126,7 +126,7 @@ impl Tables {
         let mut removed_groups = BTreeMap::new();
         for Effect { group, change } in batch.effects.as_slice() {
             match change {
-                Change::State { part, bytes } => {
+                Change::State { part, bytes, .. } => {
                     new_sizes.insert((*group, &**part), *bytes);
                 }
                 Change::Deferred(deferred) => {
