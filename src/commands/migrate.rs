@@ -81,6 +81,13 @@ pub struct Migrate {
     pub group: GroupArgs,
     #[command(flatten)]
     pub consent: ConsentArgs,
+    /// Copy every row of a redb log, for an application that opens it with RecordStore
+    ///
+    /// The application keeps writing its own records, so the rollback only copies them, and asks no
+    /// question. Only RecordStore opens the result. Requires --to fastlog.
+    #[arg(long, help_heading = REDB)]
+    #[arg(conflicts_with_all = ["group_of", "group", "redb_key", "other_tables_from"])]
+    pub own_records: bool,
     /// Write all data of a redb source except the log into the new redb file FILE
     ///
     /// FILE receives the other tables, and keys such as last_applied. From then on, it is the store

@@ -163,6 +163,7 @@ fn request(session: &Session, arguments: &Migrate, format: Format) -> Request {
     if format == Format::FastLog {
         request.durability = arguments.durability;
     }
+    request.own_records = arguments.own_records;
     request.time_form = arguments.time_form;
     request.to_redb_schema.clone_from(&arguments.rollback.to_redb_schema);
     request.redb_format = arguments.rollback.redb_format;
@@ -214,6 +215,7 @@ fn check_flags(session: &Session, arguments: &Migrate, to: Format) -> Result<()>
     let has_keys = !arguments.rollback.redb_key.is_empty() && to != Format::FastLog;
     let flags = [
         (level_flag, has_level, Format::FastLog),
+        ("--own-records", arguments.own_records, Format::FastLog),
         ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
         ("--other-tables-from", arguments.rollback.other_tables_from.is_some(), Format::Redb),
         ("--redb-format", arguments.rollback.redb_format.is_some(), Format::Redb),

@@ -4,6 +4,7 @@ use crate::commands::migrate::unfit::with_target_format;
 use crate::migrate::layout_file::text_in;
 use crate::migrate::{LossName, Request};
 use crate::store::codec::ValueCodec;
+use crate::store::redb::described::own_records::state_with_own_records;
 use crate::store::redb::described::{LogLayout, RecordedLayout};
 use crate::store::{Format, OpenStore};
 use crate::ui::failure::{Context, Failure, Kind};
@@ -25,6 +26,12 @@ pub(super) fn add_hints(
         && request.redb.codec != Some(ValueCodec::Raw);
     // The refusal of such a file already says what to do.
     if LogLayout::refuse_guesses_in(&request.redb).is_err() {
+        return;
+    }
+    // No field of a record matters to a conversion that only copies.
+    let only_copies =
+        request.own_records || state_with_own_records(opened.store.as_ref()).is_some();
+    if only_copies {
         return;
     }
     match failure.kind {

@@ -14,6 +14,7 @@ use crate::model::{
     StateDifference,
 };
 use crate::store::ahead::Ahead;
+use crate::store::redb::described::own_records::{as_keys_of, has_own_records};
 use crate::store::{Store, StoreError};
 
 /// One of the stores, and the damage that was found in it.
@@ -108,6 +109,22 @@ impl<'s> Side<'s> {
                 // The first read has reported the damage.
                 Err(StoreError::Fault(_)) => {}
                 Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// If the `other` log has own records, gives the `state` of a redb file all its rows as keys.
+    pub(super) fn show_rows_as_keys(
+        &mut self,
+        state: &mut LogState,
+        other: &LogState,
+    ) -> Result<(), Error> {
+        if has_own_records(other) {
+            match as_keys_of(other, self.store, state) {
+                Ok(Some(with_keys)) => *state = with_keys,
+                Ok(None) => {}
+                Err(error) => self.add_damage(error)?,
             }
         }
         Ok(())

@@ -287,6 +287,8 @@ fn read_states(
 ) -> Result<GroupStates, Error> {
     let mut states = [a.state(group)?, b.state(group)?];
     if let [Some(state_a), Some(state_b)] = &mut states {
+        a.show_rows_as_keys(state_a, state_b)?;
+        b.show_rows_as_keys(state_b, state_a)?;
         a.restore_purge_mark(group, state_a, state_b)?;
         b.restore_purge_mark(group, state_b, state_a)?;
         if has_unknown_vote(a.stored(), state_a) || has_unknown_vote(b.stored(), state_b) {

@@ -4,6 +4,7 @@
 //! - All other rows are lost if the new files are a FastLog without any store for them.
 //! - If both logs end at the same entries, no entry explains a difference between the other rows. The
 //!   application has written those rows itself, or has applied more, and they count as lost.
+//! - In a log with own records, the keys are such rows. If the vote is unknown, they must all be equal.
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use crate::node::logs::{ReadLog, end_of};
 use crate::state_store::with_progress;
 use crate::store::embedded::StoreKind;
 use crate::store::open::app_files::{OwnRows, kind_of_store};
+use crate::store::redb::has_unknown_vote;
 use crate::store::redb::other_tables::Progress;
 use crate::store::{Format, Input, StoreError};
 use crate::vfs::Fs;
@@ -36,6 +38,11 @@ impl<'v> Version<'v> {
         };
         let file = file.filter(|file| kind_of_store(fs, file) == Some(StoreKind::Redb));
         OwnRows { fs: self.fs, log: self.log.opened.store.as_ref(), file }
+    }
+
+    fn has_unknown_vote(self) -> bool {
+        let store = self.log.opened.store.as_ref();
+        self.log.node.logs.iter().any(|log| has_unknown_vote(store, &log.state))
     }
 
     /// Whether the log shares its redb file with other rows, or such rows were split off and still exist.
@@ -73,6 +80,18 @@ pub(super) fn add_losses(
         && let Some(key) = own.differing_id(&new)?
     {
         forgone.stranger = Some(format!("its key {key} has another value than the node's"));
+    }
+    if own.involve_own_records(&new) {
+        // Any key may be the vote, if raftlog cannot read it.
+        let is_vote_unknown = before.has_unknown_vote() || after.has_unknown_vote();
+        if is_vote_unknown || have_same_ends(before.log, after.log) {
+            let compare = |progress: &mut Progress<'_>| own.differ_from(&new, progress);
+            let path = own.file.as_deref().unwrap_or(before.log.store());
+            let differ = with_progress(before.fs.as_ref(), path, observer, compare)?;
+            forgone.is_uncertain |= differ && is_vote_unknown;
+            forgone.state |= differ && !is_vote_unknown;
+        }
+        return Ok(());
     }
     forgone.state |= before.has_other_rows() && after.is_only_log();
     // The same consent covers entries and rows, so the rows are read only if it is not needed yet.

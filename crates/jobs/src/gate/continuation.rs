@@ -28,6 +28,7 @@ use crate::node::{Log, tail};
 use crate::store::embedded::{Instructions, Rollback};
 use crate::store::journal::{GroupEnd, Recorded};
 use crate::store::open::app_files::{group_pattern_in, schema_of_source};
+use crate::store::redb::described::own_records::state_with_own_records;
 use crate::store::redb::other_tables::StateFile;
 use crate::store::{Format, Level, OpenOptions, RedbSchema, SinkOptions, StoreError};
 use crate::vfs::Fs;
@@ -293,7 +294,8 @@ fn require_snapshots(
     fs: &dyn Fs,
     later: &ReadLog,
 ) -> Result<(), Error> {
-    if old.format() != Format::FastLog || !change.journal.is_conversion() {
+    let was_copied_whole = state_with_own_records(old.opened.store.as_ref()).is_some();
+    if old.format() != Format::FastLog || !change.journal.is_conversion() || was_copied_whole {
         return Ok(());
     }
     // The rollback has merged the tables of the state machine into the file of the log.

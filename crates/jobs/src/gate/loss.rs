@@ -27,6 +27,7 @@ use crate::node::{Log, NodeState, is_placeholder};
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::has_own_writes;
 use crate::store::redb::described::RecordedLayout;
+use crate::store::redb::described::own_records::has_own_records;
 use crate::store::redb::has_unknown_vote;
 use crate::store::snapshots::mixed_up_path;
 use crate::store::{Format, StateMark, StoreError};
@@ -185,7 +186,10 @@ impl Forgone {
                     .stable
                     .iter()
                     .all(|(key, row)| new.state.stable.get(key) == Some(row));
-                self.is_uncertain |= !are_records_current || !are_records_kept;
+                // `application.rs` compares all keys of a log with own records.
+                let is_compared_later = has_own_records(&log.state) || has_own_records(&new.state);
+                self.is_uncertain |=
+                    !is_compared_later && (!are_records_current || !are_records_kept);
             } else if loses_vote(log, new) {
                 self.term = self.term.max(log.state.hard.term);
             }

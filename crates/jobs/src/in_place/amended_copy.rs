@@ -9,12 +9,13 @@ use std::sync::Arc;
 use crate::change::{Error, duplicate};
 use crate::event::Observer;
 use crate::fastlog::format::RESERVE_FILE;
-use crate::fastlog::{self, ARCHIVE_NAMES, Batch, Fill, LogView, Options, Stepping};
+use crate::fastlog::{self, ARCHIVE_NAMES, Batch, FastLog, Fill, LogView, Options, Stepping};
 use crate::model::change::Action;
 use crate::model::{GroupId, IoError, LogState};
 use crate::store::Format;
 use crate::store::fastlog::store_error;
 use crate::store::node_files::is_application_file;
+use crate::store::redb::described::own_records::{as_read, as_stored};
 use crate::vfs::os::OsClock;
 use crate::vfs::{FileKind, Fs, Vfs};
 
@@ -77,11 +78,15 @@ fn append_states(fs: &Arc<dyn Fs>, dir: &Path, amend: Amendment<'_>) -> Result<(
         ..Options::default()
     };
     // The redb file is retired by the change that installs this copy.
-    let log = options.beside_other_logs().open(vfs, Arc::new(OsClock), dir)?;
+    let log = FastLog::open_to_amend(vfs, Arc::new(OsClock), dir, &options.beside_other_logs())?;
     for (group, number) in log.groups() {
         let Some(stored) = log.state(number) else { continue };
-        let mut state = stored.clone();
+        let mut state = as_read(stored.clone());
         amend(&group, &mut state);
+        let state = as_stored(&state).map_err(|what| fastlog::Error::Unsupported {
+            path: dir.to_owned(),
+            what: what.to_owned(),
+        })?;
         let mut batch = Batch::new();
         batch.name_group(number, &group, state.schema.as_deref(), &state.note)?;
         if state.hard != stored.hard {

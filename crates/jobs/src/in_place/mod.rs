@@ -61,6 +61,7 @@ use crate::source::fastlog_behind;
 use crate::store::journal::Status;
 use crate::store::open::app_files::is_same_place;
 use crate::store::redb::described::LogLayout;
+use crate::store::redb::described::own_records::state_with_own_records;
 use crate::store::target::Target;
 use crate::store::{Format, Input, OpenOptions, OpenStore, StoreError, with_strict_reads};
 use crate::vfs::{Clock, Fs};
@@ -170,7 +171,10 @@ impl Conversion {
         // The copy reports damage.
         let is_intact =
             log.store.opening_findings().iter().all(|fault| fault.severity < Severity::Error);
-        has_durability && has_path && has_state && is_intact
+        // The copy refuses a FastLog that lacks the own records which the request asks for.
+        let has_records =
+            !self.request.own_records || state_with_own_records(log.store.as_ref()).is_some();
+        has_durability && has_path && has_state && is_intact && has_records
     }
 
     /// Converts the node at `path`, which is its data directory, its log or its placeholder.
@@ -307,6 +311,7 @@ impl Conversion {
         let layout = LogLayout::given_in(&self.request.redb).map(|layout| layout.printed().text);
         let mut answers = Vec::from_iter(self.request.redb_keys.iter().map(ToString::to_string));
         answers.extend(layout.map(|text| format!("{:08x}", crc32(text.as_bytes()))));
+        answers.extend(self.request.own_records.then(|| "own-records".to_owned()));
         let paths = [&self.target, &self.other_tables_to, &self.other_tables_from];
         Origin::new("migrate", format!("{to} {paths:?} {settings:?}{}", answers.join(" ")))
     }

@@ -20,6 +20,7 @@ use crate::store::open::app_files::{
 };
 use crate::store::open::interrupted_import;
 use crate::store::redb::described::ConfirmedLayout;
+use crate::store::redb::described::own_records::state_with_own_records;
 use crate::store::releases::Releases;
 use crate::store::target::Target;
 use crate::store::target::placeholder::Placeholder;
@@ -46,6 +47,8 @@ pub struct Planned {
     /// Whether the adapter will not start on the new log.
     pub is_refused_by_adapter: bool,
     is_dry_run: bool,
+    /// Whether every row is copied, so that the new log has the faults that raftlog reads in the old one.
+    only_copies: bool,
     /// Whether a placeholder gets the path of the source.
     leaves_placeholder: bool,
     /// Whether the new log gets the path of the source.
@@ -186,8 +189,10 @@ impl Conversion {
             other_tables: self.other_tables_to.clone(),
             left_in_place: None,
             is_refused_by_adapter: leaves_redb
+                && !self.request.own_records
                 && migrate::is_refused_by_adapter(source.store.as_ref()),
             is_dry_run: gate.dry_run,
+            only_copies: state_with_own_records(source.store.as_ref()).is_some(),
             leaves_placeholder: leaves_redb && !takes_old_path && fs.list(&own.store).is_err(),
             takes_old_path,
             replaces_file,
@@ -263,7 +268,7 @@ impl Conversion {
         change.conditions = conditions;
         change.groups_that_lose_position = copied.groups_that_lose_position();
         change.losses = copied.losses_of_node();
-        if own.format == to || !self.request.accept.is_empty() {
+        if own.format == to || planned.only_copies || !self.request.accept.is_empty() {
             change.goal = Goal::NoNewError;
         }
         Ok(Change::conversion(change))

@@ -23,14 +23,15 @@ use crate::gate::{self, Gate};
 use crate::layout_file;
 use crate::migrate::{self, LossName, watched};
 use crate::model::change::Action;
-use crate::model::{IoError, Severity};
+use crate::model::{IoError, LogState, Severity};
 use crate::rehearsal;
 use crate::store::fastlog::FastLogStore;
 use crate::store::open::app_files::{
     AppFiles, OldFile, StateMachineIn, app_files_at, has_run, is_same_place, states_of,
 };
 use crate::store::redb::described::LogLayout;
-use crate::store::redb::other_tables::{Progress, Whereabouts};
+use crate::store::redb::described::own_records::{is_unchanged_source, state_with_own_records};
+use crate::store::redb::other_tables::{Progress, Whereabouts, whereabouts};
 use crate::store::target::Target;
 use crate::store::{Format, Store, StoreError, unused_name};
 use crate::vfs::{Fs, parent_of};
@@ -115,10 +116,33 @@ impl<'r> Retirement<'r> {
         files.refuse_linked_copy(fs, node)?;
 
         let layout = LogLayout::given_in(&gate.open.redb).or_else(|| stored_layout(&fastlog));
+        let own_state = state_with_own_records(&fastlog);
+        if own_state.is_some() || conversion.request.own_records {
+            check_own_records(fs, logs, &fastlog, own_state.as_ref(), &files, conversion)?;
+            check_space(fs, logs, &fastlog, None)?;
+            let conditions = vec![start_on_fastlog(old_log, None, gate.dry_run)];
+            let moved_to = None;
+            let other_tables = None;
+            return Ok(Retirement {
+                logs,
+                fastlog,
+                files,
+                layout,
+                moved_to,
+                other_tables,
+                conditions,
+            });
+        }
         let old = OldFile::open(gate.fs, old_log, &fastlog, layout.as_ref())?;
         with_progress(Phase::Verifying, observer, |progress| old.check(progress))?;
         if old.has_gained_entries()? {
-            return Err(two_histories(logs, &fastlog, &files).into());
+            return Err(two_histories(
+                logs,
+                &fastlog,
+                &files,
+                "has entries or a purge mark that are not in",
+            )
+            .into());
         }
 
         let state_machine = old.state_machine(&files)?;
@@ -205,6 +229,54 @@ impl<'r> Retirement<'r> {
         change.conditions.clone_from(&self.conditions);
         change
     }
+}
+
+/// A FastLog with own records has every row that its redb file had, so nothing is merged: the file is retired
+/// only if it is unchanged. `own_state` is `None` if the FastLog lacks the own records that are asked for.
+fn check_own_records(
+    fs: &dyn Fs,
+    logs: &TwoLogs,
+    fastlog: &dyn Store,
+    own_state: Option<&LogState>,
+    files: &AppFiles,
+    conversion: &Conversion,
+) -> Result<(), StoreError> {
+    let path = &logs.fastlog;
+    let move_away = "move it out of the directory, and run this command again";
+    let Some(state) = own_state else {
+        let what = "this FastLog was not converted with --own-records";
+        if !has_run(fastlog) {
+            return Err(refused(path, what, move_away));
+        }
+        let next_step =
+            format!("run this command without --own-records. Then {}", migrate::CONVERT_AGAIN);
+        return Err(refused(path, what, &next_step));
+    };
+    if !is_unchanged_source(fs, &logs.old_log, state)? {
+        return Err(two_histories(logs, fastlog, files, "has changed since it was converted to"));
+    }
+    let split = files.state.as_ref().and_then(|state| state.path.as_deref());
+    let wanted = conversion.other_tables_to.as_deref();
+    if wanted.is_some_and(|wanted| split.is_none_or(|split| !is_same_place(fs, wanted, split))) {
+        let what = "this FastLog was converted without that file for the other tables";
+        return Err(refused(
+            path,
+            what,
+            "omit --other-tables-to, or, if no application has run on it, move \
+            it out of the directory",
+        ));
+    }
+    let accepts_loss = conversion.request.allow_loss.contains(&LossName::OtherTables);
+    if whereabouts(state) == Some(Whereabouts::LeftBehind) && !accepts_loss {
+        let what = "this FastLog lacks the other tables of its redb file";
+        return Err(refused(
+            path,
+            what,
+            "if no application has run on it, move it out of the directory. To \
+            give up those tables, add --allow-loss other-tables",
+        ));
+    }
+    Ok(())
 }
 
 /// The layout that the application has given to its FastLog.
@@ -344,11 +416,16 @@ fn with_progress(
     })
 }
 
-/// The refusal for a redb log that has gained entries.
-fn two_histories(logs: &TwoLogs, fastlog: &dyn Store, files: &AppFiles) -> StoreError {
+/// The refusal for a redb log that has later writes. `relation` stands between the two logs in its message.
+fn two_histories(
+    logs: &TwoLogs,
+    fastlog: &dyn Store,
+    files: &AppFiles,
+    relation: &str,
+) -> StoreError {
     let old_log = logs.old_log.display();
     let path = logs.fastlog.display();
-    let what = format!("this log has entries or a purge mark that {path} lacks");
+    let what = format!("this log {relation} {path}");
     // Behind a placeholder, the FastLog was the node's only log, even if no application has opened it.
     let next_step = if files.had_placeholder() || has_run(fastlog) {
         format!(

@@ -29,7 +29,8 @@
 //!    rules for a rollback (FastLog to redb) from `rollback.rs`. `Request::attempt` makes a
 //!    `Task` of the result.
 //! 2. `Task::run` decides how the source is read. It goes through `other_tables.rs` only for a copy from
-//!    redb to redb, which keeps any other tables, or if a second file is named for those tables.
+//!    redb to redb, which keeps any other tables, or if a second file is named for those tables. A log
+//!    with the application's own records goes through `own_records.rs` instead.
 //! 3. `convert` calls the four steps: `plan` (`prepare.rs`), `copy` (`copy.rs`), `compare`
 //!    (`comparison.rs`) and `publish` (`publish.rs`).
 //!
@@ -67,6 +68,7 @@ mod joined;
 mod loss;
 mod node_files;
 mod other_tables;
+mod own_records;
 mod plan;
 mod prepare;
 mod publish;
@@ -113,6 +115,7 @@ pub use node_files::{
 };
 pub use other_tables::OtherTables;
 pub(crate) use other_tables::watched;
+pub(crate) use own_records::CONVERT_AGAIN;
 pub use plan::{Compared, Copied, GroupPlan, Loss, Migration, Plan};
 #[doc(hidden)]
 pub use request::Listed;
@@ -158,6 +161,8 @@ pub struct Options {
     pub dry_run: bool,
     /// The form in which append times are written. `None` keeps the form of each time.
     pub time_form: Option<TimeForm>,
+    /// See [`Request::own_records`].
+    pub own_records: bool,
 }
 
 impl Options {
@@ -171,6 +176,7 @@ impl Options {
             accept: Vec::new(),
             dry_run: false,
             time_form: None,
+            own_records: false,
         }
     }
 
@@ -421,6 +427,15 @@ impl<'t> Task<'t> {
         second_file: Option<SecondFile<'_>>,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
+        if self.options.own_records && self.source.store.format() == Format::Redb {
+            return own_records::depart(self, target, second_file, observer);
+        }
+        let format = self.options.sink.redb_format;
+        if self.options.to == Format::Redb
+            && let Some(rollback) = own_records::plan_rollback(self.source, self.rollback, format)?
+        {
+            return own_records::roll_back(self, &rollback, target, second_file, observer);
+        }
         if let Some(file) = second_file {
             return other_tables::split_or_join(self, target, file, observer);
         }

@@ -22,6 +22,7 @@ use crate::migrate::unread::refuse_doubts;
 use crate::migrate::{Error, Outcome, Plan, Source, Task, convert, rollback};
 use crate::store::Input;
 use crate::store::open::outdated_conversion;
+use crate::store::redb::described::own_records::OwnKeys;
 use crate::store::redb::other_tables::{
     Join, Keep, Progress, Split, StateFile, log_only, other_keys,
 };
@@ -211,12 +212,22 @@ pub(super) enum Sharing {
         join: Join,
         path: PathBuf,
     },
+    /// The rollback of a log with own records: its keys, and the tables of the file at `path`.
+    OwnKeys {
+        keys: OwnKeys,
+        fs: Arc<dyn Fs>,
+        path: Option<PathBuf>,
+    },
 }
 
 impl Sharing {
     /// The file that is read besides the source.
     pub(super) fn joined_file(&self) -> Option<&Path> {
-        if let Sharing::Join { path, .. } = self { Some(path) } else { None }
+        match self {
+            Sharing::Join { path, .. } => Some(path),
+            Sharing::OwnKeys { path, .. } => path.as_deref(),
+            Sharing::Keep(_) | Sharing::Split { .. } => None,
+        }
     }
 
     /// Adds a note, and the space that the other tables need on the file system of `target`.
@@ -252,6 +263,19 @@ impl Sharing {
                     join.space_needed_bytes(),
                 )
             }
+            Sharing::OwnKeys { keys, path, .. } => {
+                plan.space_needed_bytes =
+                    plan.space_needed_bytes.saturating_add(keys.space_needed_bytes());
+                let Some(path) = path else { return };
+                (
+                    format!(
+                        "other tables from {}: {}",
+                        path.display(),
+                        list(&keys.merged_tables())
+                    ),
+                    0,
+                )
+            }
         };
         plan.notes.push(note);
         plan.space_needed_bytes = plan.space_needed_bytes.saturating_add(bytes);
@@ -275,13 +299,13 @@ impl Sharing {
         match self {
             Sharing::Split { .. } => true,
             Sharing::Keep(keep) => keep.keeps_savepoints(),
-            Sharing::Join { .. } => false,
+            Sharing::Join { .. } | Sharing::OwnKeys { .. } => false,
         }
     }
 
     /// Whether [`Sharing::create_target`] copies other tables into the target.
     pub(super) fn begins_with_other_tables(&self) -> bool {
-        matches!(self, Sharing::Keep(_) | Sharing::Join { .. })
+        !matches!(self, Sharing::Split { .. })
     }
 
     /// Creates the target for the log.
@@ -298,6 +322,9 @@ impl Sharing {
             Sharing::Keep(keep) => {
                 watched(Phase::Copying, observer, |progress| keep.sink(target, progress))
             }
+            Sharing::OwnKeys { keys, .. } => {
+                watched(Phase::Copying, observer, |progress| keys.sink(target, progress))
+            }
             Sharing::Split { .. } => Ok(task.maker.create(task.options, target)?),
         }
     }
@@ -305,7 +332,7 @@ impl Sharing {
     /// Compares the other tables, once the log has been compared. A split first writes their file.
     pub(super) fn complete(
         &self,
-        verified: Verified,
+        mut verified: Verified,
         observer: &mut dyn Observer,
     ) -> Result<Verified, Error> {
         let log = &verified.log;
@@ -315,6 +342,12 @@ impl Sharing {
             }
             Sharing::Join { join, .. } => {
                 watched(Phase::Comparing, observer, |progress| join.difference(log, progress))?
+            }
+            Sharing::OwnKeys { keys, fs, .. } => {
+                verified.compared.state_keys += keys.count();
+                let compare =
+                    |progress: &mut Progress<'_>| keys.difference(fs.as_ref(), log, progress);
+                watched(Phase::Comparing, observer, compare)?
             }
             Sharing::Split { split, file, .. } => {
                 let split_file = write_and_compare(split, file, observer)?;
@@ -365,7 +398,7 @@ fn refused(path: &Path, what: &str, next_step: &str) -> Error {
 }
 
 /// Refuses two targets if one is at or below the final or the temporary path of the other.
-fn refuse_same_place(file: &Target, log: &Target) -> Result<(), Error> {
+pub(super) fn refuse_same_place(file: &Target, log: &Target) -> Result<(), Error> {
     let places = |target: &Target| {
         [target.path().to_owned(), target.partial()].map(|path| {
             let parent = target.fs().canonicalize(parent_of(&path)).ok();

@@ -56,6 +56,9 @@ pub struct Request {
     /// The program's keys, for a FastLog that goes to redb. A conversion to FastLog records them.
     #[doc(hidden)]
     pub redb_keys: Vec<NamedKey>,
+    /// For a conversion from redb to FastLog: whether the application opens the result with
+    /// [`RecordStore`](crate::fastlog::RecordStore), and keeps writing its own records.
+    pub own_records: bool,
     /// How the notes of the plan quote findings.
     pub wording: Wording,
     /// Where the new files will be installed, if not where they are written.
@@ -118,6 +121,7 @@ impl Request {
             to_redb_schema: None,
             redb_format: None,
             redb_keys: Vec::new(),
+            own_records: false,
             wording: facts_only,
             destined: None,
         }
@@ -269,7 +273,10 @@ impl Request {
         let left_out_logs = left_out.as_ref().map_or(0, |left_out| left_out.count);
         outcome.migration.plan.notes.extend(self.notes(opened, left_out));
         outcome.migration.plan.notes.extend(note_about_later_fastlog(targets.fs, opened));
-        let rollback_obstacles = forecast.map(|forecast| forecast.obstacles);
+        // Such a rollback only copies, and the conversion has refused what it could not copy.
+        let is_free_of_obstacles = self.own_records && opened.store.format() == Format::Redb;
+        let rollback_obstacles =
+            forecast.map(|forecast| forecast.obstacles).or(is_free_of_obstacles.then(Vec::new));
         // A copy leaves the node as it is, so the node can still start.
         if self.destined.is_some() {
             outcome
@@ -349,6 +356,7 @@ impl Request {
             accept: self.accept.clone(),
             dry_run: self.dry_run,
             time_form: self.time_form,
+            own_records: self.own_records,
         }
     }
 

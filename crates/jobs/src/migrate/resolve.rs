@@ -4,7 +4,7 @@ use crate::event::Observer;
 use crate::migrate::other_tables::SecondFile;
 use crate::migrate::unconfirmed::unconfirmed;
 use crate::migrate::{
-    Error, Options, OtherTables, RealTargets, Request, Source, Unconfirmed, rollback,
+    Error, Options, OtherTables, RealTargets, Request, Source, Unconfirmed, own_records, rollback,
 };
 use crate::model::{GroupId, TimeForm};
 use crate::store::embedded::{Forecast, Instructions, Rollback};
@@ -40,7 +40,12 @@ pub(super) fn resolve<'p>(
 ) -> Result<Resolved<'p>, Error> {
     let fs = targets.fs.as_ref();
     let source = Source::of(opened);
-    LogLayout::refuse_guesses_in(&request.redb)?;
+    own_records::refuse_other_flags(request, source)?;
+    // Nothing is written from a layout of own records, and their jobs judge the guesses about entries.
+    let only_copies = request.own_records || own_records::is_rollback(source, request.to);
+    if !only_copies {
+        LogLayout::refuse_guesses_in(&request.redb)?;
+    }
     let is_split = matches!(other_tables, Some(OtherTables::To(_)));
     let second_file = match other_tables {
         Some(file) => Some(file.open(fs, targets.clock, observer)?),
@@ -50,6 +55,20 @@ pub(super) fn resolve<'p>(
     rollback.file = second_file.as_ref().and_then(SecondFile::state_file);
     let options = resolve_options(request, opened, &rollback)?;
     let server = server_of(opened);
+    if only_copies {
+        let forecast = None;
+        let unconfirmed = Vec::new();
+        let lacks_term = false;
+        return Ok(Resolved {
+            second_file,
+            rollback,
+            options,
+            server,
+            forecast,
+            unconfirmed,
+            lacks_term,
+        });
+    }
     let forecast = rollback::forecast(fs, request, source, is_split)?;
     let node = opened.app_files(fs);
     let unconfirmed = unconfirmed(fs, source, &options, &rollback, node.as_ref())?;
@@ -65,7 +84,15 @@ pub(super) fn resolve_options(
     rollback: &Instructions,
 ) -> Result<Options, StoreError> {
     let time_form = time_form(request, opened);
-    let sink = sink_options(request, opened.store, rollback)?;
+    let mut own_rollback = None;
+    if request.to == Format::Redb {
+        own_rollback =
+            own_records::plan_rollback(Source::of(opened), rollback, request.redb_format)?;
+    }
+    let sink = match own_rollback {
+        Some(own_rollback) => own_rollback.sink_options(),
+        None => sink_options(request, opened.store, rollback)?,
+    };
     Ok(Options { time_form, ..request.as_given(sink) })
 }
 

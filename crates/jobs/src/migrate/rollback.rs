@@ -17,7 +17,7 @@ use std::path::Path;
 
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::resolve::resolve_options;
-use crate::migrate::{LossName, Options, Request, Source, layout_file};
+use crate::migrate::{LossName, Options, Request, Source, layout_file, own_records};
 use crate::model::{Code, Finding, GroupId, IndexRange, Severity};
 use crate::node::describe_groups;
 use crate::store::codec::ValueCodec;
@@ -36,8 +36,10 @@ pub(crate) use forecast::{is_refused_by_adapter, notes_about_unknown_rows};
 pub(super) use node::NodeRollback;
 pub(crate) use node::recorded_state;
 
+/// Whether this is a rollback that writes records from the FastLog's own fields.
 fn is_rollback(source: Source<'_>, to: Format) -> bool {
-    source.store.format() == Format::FastLog && to == Format::Redb
+    let is_from_fastlog = source.store.format() == Format::FastLog;
+    is_from_fastlog && to == Format::Redb && !own_records::is_rollback(source, to)
 }
 
 /// The FastLog as its application would hold it in redb. `None` unless this is a rollback.
@@ -213,6 +215,10 @@ pub(crate) fn refuse_wrong_answers(
     request: &Request,
     opened: Input<'_>,
 ) -> Result<(), StoreError> {
+    own_records::refuse_other_flags(
+        &Request { own_records: false, ..request.clone() },
+        Source::of(opened),
+    )?;
     LogLayout::refuse_guesses_in(&request.redb)?;
     let instructions =
         Instructions { is_outline: true, ..instructions_in_node(fs, request, opened)? };

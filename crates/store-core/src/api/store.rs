@@ -191,6 +191,12 @@ pub trait Store: LogSource + RecordScan {
     fn created_unix_ms(&self) -> Option<u64> {
         None
     }
+    /// The format's own type, for code of that format that needs more than this trait.
+    #[doc(hidden)]
+    fn reader(&self) -> Option<&dyn std::any::Any> {
+        None
+    }
+
     /// What the reader of a redb file has not understood.
     #[doc(hidden)]
     fn unread(&self) -> super::Unread {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::old_state::if_readable;
 use super::state::{compare_applied, states_of};
 use crate::api::{Format, Store, StoreError};
+use crate::formats::redb::described::own_records::{state_with_own_records, table_digests};
 use crate::formats::redb::other_tables::{
     Progress, RedbFile, Split, add_ids_of_file, add_ids_of_state, lacks_split_tables,
 };
@@ -64,6 +65,27 @@ impl OwnRows<'_> {
         let Some(own) = self.digests(progress)? else { return Ok(false) };
         let Some(others) = other.digests(progress)? else { return Ok(false) };
         Ok(own.iter().any(|(table, digest)| others.get(table) != Some(digest)))
+    }
+
+    /// Whether either log has the application's own records, whose keys are rows like any other.
+    pub fn involve_own_records(&self, other: &OwnRows<'_>) -> bool {
+        [self, other].iter().any(|rows| state_with_own_records(rows.log).is_some())
+    }
+
+    /// Whether any row but an entry differs, the records of the log included. Damage to these rows is no
+    /// difference.
+    ///
+    /// # Errors
+    /// `Io`, and `Stopped` if `progress` breaks.
+    pub fn differ_from(
+        &self,
+        other: &OwnRows<'_>,
+        progress: &mut Progress<'_>,
+    ) -> Result<bool, StoreError> {
+        let own = table_digests(self.log, self.open()?.as_ref(), progress);
+        let Some(own) = if_readable(own)? else { return Ok(false) };
+        let others = table_digests(other.log, other.open()?.as_ref(), progress);
+        Ok(if_readable(others)?.is_none_or(|others| others != own))
     }
 
     fn open(&self) -> Result<Option<RedbFile>, StoreError> {

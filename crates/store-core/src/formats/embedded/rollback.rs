@@ -308,7 +308,10 @@ impl<'s> Rollback<'s> {
         store: &'s dyn Store,
         other: &dyn Store,
     ) -> Result<Option<Rollback<'s>>, StoreError> {
-        if store.format() != Format::FastLog || other.format() == Format::FastLog {
+        if store.format() != Format::FastLog
+            || other.format() == Format::FastLog
+            || described::own_records::state_with_own_records(store).is_some()
+        {
             return Ok(None);
         }
         let origin = origin(other, None)?.filter(|_| other.format() == Format::Redb);

@@ -12,19 +12,21 @@ use crate::api::follow::{Follow, FollowVisit, PollOutcome};
 use crate::api::{
     Batches, Checked, Entries, EntryBatch, FileBytes, Format, HeadPiece, HeadRuns, Heads, Level,
     Located, LocatedHead, LogSource, OpeningStep, OpeningWatch, Profile, Record, RecordChecksum,
-    RecordRaftState, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, describe_group,
-    io_error, unwatched,
+    RecordRaftState, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, batches_of,
+    describe_group, io_error, unwatched,
 };
+use crate::codec::ValueCodec;
 use crate::formats::embedded::GroupLayout;
 use crate::formats::fastlog::{PROFILE, store_error};
-use crate::formats::redb::described::settle_vote;
+use crate::formats::redb::described::own_records::{as_read, note_about_unread_vote};
+use crate::formats::redb::described::{RecordedLayout, kind_of_row, settle_vote};
 use raftlog_fastlog::format::{EntryView, Settings};
 use raftlog_fastlog::policy::{Flush, Promise, QUEUE_ENTRIES, Strategy};
 use raftlog_fastlog::{
     Error, Followed, Follower, LogView, PlacedEntry, RecordView, SpanVisitor, Standing,
 };
 use raftlog_model::{
-    Durability, Finding, GroupId, HardState, IndexRange, LogState, Place, SharedBytes,
+    Durability, Entry, Finding, GroupId, HardState, IndexRange, LogState, Place, SharedBytes,
 };
 use raftlog_vfs::{Fs, Vfs};
 
@@ -34,6 +36,8 @@ pub struct FastLogStore {
     pub(super) view: LogView,
     dir: PathBuf,
     files: Vec<StoreFile>,
+    /// The state of the only group, if the log has the application's own records.
+    own_records: Option<LogState>,
 }
 
 impl FastLogStore {
@@ -102,7 +106,8 @@ impl FastLogStore {
             let size_bytes = fs.metadata(&path).map_err(io_error("access", &path))?.size_bytes;
             files.push(StoreFile { path, size_bytes });
         }
-        Ok(FastLogStore { view, dir: dir.to_owned(), files })
+        let stored = view.has_own_records().then(|| view.state(&GroupId::Unnamed)).flatten();
+        Ok(FastLogStore { view, dir: dir.to_owned(), files, own_records: stored.map(as_read) })
     }
 
     /// Describes the store's settings, as lines of text.
@@ -162,6 +167,11 @@ impl FastLogStore {
         })
     }
 
+    /// The codec that tells the kinds of a log with own records, whose application gives none.
+    fn codec_of_rows(&self) -> Option<ValueCodec> {
+        RecordedLayout::of(self.own_records.as_ref()?)?.entry_codec()
+    }
+
     fn no_such_group(&self) -> StoreError {
         StoreError::NotFound {
             path: self.dir.clone(),
@@ -181,6 +191,9 @@ impl LogSource for FastLogStore {
     }
 
     fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+        if let Some(state) = self.own_records.as_ref().filter(|_| *group == GroupId::Unnamed) {
+            return Ok(state.clone());
+        }
         let mut state = self.view.state(group).ok_or_else(|| self.no_such_group())?;
         settle_vote(&mut state, self, group, None);
         Ok(state)
@@ -189,10 +202,20 @@ impl LogSource for FastLogStore {
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
         let to_error = self.error_converter(group)?;
         let entries = self.view.entries(group, range);
-        Ok(Box::new(entries.map(move |entry| entry.map(located).map_err(&to_error))))
+        let entries = entries.map(move |entry| entry.map(located).map_err(&to_error));
+        let Some(codec) = self.codec_of_rows() else { return Ok(Box::new(entries)) };
+        Ok(Box::new(entries.map(move |located| {
+            let mut located = located?;
+            let Entry { index, kind, payload, .. } = &mut located.entry;
+            *kind = kind_of_row(Some(codec), *index, &payload.clone().unwrap_or_default());
+            Ok(located)
+        })))
     }
 
     fn batches(&self, group: &GroupId, range: IndexRange) -> Result<Batches<'_>, StoreError> {
+        if self.codec_of_rows().is_some() {
+            return self.entries(group, range).map(batches_of);
+        }
         let to_error = self.error_converter(group)?;
         let mut spans = self.view.spans(group, range);
         Ok(Box::new(move |batch| {
@@ -208,6 +231,9 @@ impl LogSource for FastLogStore {
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
+        if self.codec_of_rows().is_some() {
+            return Ok(Box::new(self.entries(group, range)?.map(|it| it.map(Located::into_head))));
+        }
         let to_error = self.error_converter(group)?;
         let located = |head| LocatedHead { head, faults: Vec::new() };
         let heads = self.view.heads(group, range);
@@ -215,6 +241,9 @@ impl LogSource for FastLogStore {
     }
 
     fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
+        if self.codec_of_rows().is_some() {
+            return Ok(Box::new(self.heads(group, range)?.map(|head| head.map(HeadPiece::One))));
+        }
         let to_error = self.error_converter(group)?;
         let runs = self.view.head_runs(group, range);
         Ok(Box::new(runs.map(move |run| run.map(HeadPiece::Run).map_err(&to_error))))
@@ -255,6 +284,9 @@ impl Store for FastLogStore {
     }
 
     fn own_hard_state(&self, group: &GroupId) -> Option<HardState> {
+        if self.own_records.is_some() {
+            return None;
+        }
         self.view.state(group).map(|state| state.hard)
     }
 
@@ -285,9 +317,11 @@ impl Store for FastLogStore {
             named_counts.push(("spare segments", counts.spares));
         }
         named_counts.push(("frames", counts.frames));
+        let mut findings = self.opening_findings();
+        findings.extend(self.own_records.as_ref().and_then(note_about_unread_vote));
         Ok(Checked {
             state: None,
-            findings: self.opening_findings(),
+            findings,
             checked_bytes: counts.frame_bytes,
             torn_bytes: self.view.torn().map_or(0, |torn| torn.place.len_bytes),
             counts: named_counts,

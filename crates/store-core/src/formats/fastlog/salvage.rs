@@ -26,6 +26,7 @@ use crate::api::{
 use crate::codec::ValueCodec;
 use crate::formats::embedded::{GroupLayout, Record};
 use crate::formats::fastlog::{FastLogStore, is_archive};
+use crate::formats::redb::described::own_records::as_read;
 use crate::formats::redb::described::settle_vote;
 use crate::io::window::{Source, Window};
 use crate::salvage::{
@@ -33,8 +34,8 @@ use crate::salvage::{
 };
 use raftlog_fastlog::LogView;
 use raftlog_fastlog::format::{
-    FRAME_HEADER_BYTES, Found, Frame, FrameType, Masked, Op, Records, SECTOR_BYTES, Salt,
-    SegmentHeader, SegmentNo,
+    FRAME_HEADER_BYTES, Found, Frame, FrameType, Masked, OWN_RECORDS_SCHEMA, Op, Records,
+    SECTOR_BYTES, Salt, SegmentHeader, SegmentNo,
 };
 use raftlog_model::bytes::{crc32_likely_wrong_byte, crc32_wrong_byte, u32_at};
 use raftlog_model::{
@@ -542,7 +543,9 @@ fn select_entries(
         is_lost_between(from, next) || gap.is_some_and(|gap| is_lost_between((gap, 0), AFTER_LAST))
     };
     let state = store.state(group)?;
-    let covered = state.compacted.map(|id| id.index).max(state.snapshot_id().map(|id| id.index));
+    // In a log with own records, only the engine's compaction shows where the entries begin.
+    let compacted = store.view.state(group).and_then(|stored| stored.compacted).or(state.compacted);
+    let covered = compacted.map(|id| id.index).max(state.snapshot_id().map(|id| id.index));
     let (mut runs, mut salvaged) = (Vec::<IndexRange>::new(), Salvaged::default());
     let mut previous: Option<(LogIndex, Term, Position)> = None;
     let (mut breaks, mut corrected) = (Vec::new(), Vec::new());
@@ -680,6 +683,12 @@ impl Salvage for FastLogSalvage {
     fn state(&self, group: &GroupId) -> LogState {
         let mut state = self.store.state(group).unwrap_or_default();
         state.bounds = self.groups.get(group).and_then(|it| it.kept);
+        if self.store.view.has_own_records() {
+            // The new log must have the mark, even if nothing is left of its group.
+            let stored = self.store.view.state(group).unwrap_or_default();
+            let schema = Some(OWN_RECORDS_SCHEMA.to_owned());
+            return as_read(LogState { schema, bounds: state.bounds, ..stored });
+        }
         self.fit_to_bounds(&mut state);
         // If the group's schema is lost, only the entries that are kept show the codec of its vote.
         settle_vote(&mut state, &self.store, group, None);

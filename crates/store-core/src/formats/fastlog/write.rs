@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::api::{EntryBatch, Profile, StoreError, io_error};
 use crate::formats::fastlog::{PROFILE, store_error};
+use crate::formats::redb::described::own_records::{as_stored, has_own_records};
 use crate::new_store::{LogSink, PartialTarget, Sealed, Target};
 use raftlog_fastlog::{BulkWriter, Error, Options};
 use raftlog_model::{AsEntryRef, Durability, Entry, EntryRef, GroupId, LogState};
@@ -15,6 +16,8 @@ pub struct FastLogSink {
     writer: BulkWriter,
     /// The group that was begun most recently.
     group: Option<GroupId>,
+    /// Whether that group has the application's own records, so that no other may follow.
+    has_own_records: bool,
     partial: PartialTarget,
 }
 
@@ -39,7 +42,7 @@ impl FastLogSink {
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(fs);
         let writer = BulkWriter::create(vfs, path, &options, Duration::from_millis(now_unix_ms));
         let writer = writer.map_err(|error| store_error(partial.target().path(), error))?;
-        Ok(FastLogSink { writer, group: None, partial })
+        Ok(FastLogSink { writer, group: None, has_own_records: false, partial })
     }
 
     fn append_all<'e>(
@@ -57,10 +60,14 @@ impl FastLogSink {
     }
 
     fn refused(&self, what: &str) -> StoreError {
+        self.refused_for(what, "give groups in ascending order, each before its entries")
+    }
+
+    fn refused_for(&self, what: &str, next_step: &str) -> StoreError {
         StoreError::Refused {
             path: self.partial.target().path().to_owned(),
             what: what.to_owned(),
-            next_step: "give groups in ascending order, each before its entries".to_owned(),
+            next_step: next_step.to_owned(),
         }
     }
 }
@@ -74,8 +81,18 @@ impl LogSink for FastLogSink {
         if self.group.as_ref().is_some_and(|previous| previous >= group) {
             return Err(self.refused("groups are not in ascending order"));
         }
+        let has_own_records = has_own_records(state);
+        let is_only_group = self.group.is_none() && *group == GroupId::Unnamed;
+        if self.has_own_records || (has_own_records && !is_only_group) {
+            let what = "a log with the application's own records cannot be a group of another log";
+            return Err(self.refused_for(what, "convert that log alone"));
+        }
+        let stored = as_stored(state).map_err(|what| {
+            self.refused_for(what, "let this node rejoin its cluster, or restore a backup of it")
+        })?;
         self.group = Some(group.clone());
-        self.writer.begin_group(group, state).map_err(|error| self.error(error))
+        self.has_own_records = has_own_records;
+        self.writer.begin_group(group, &stored).map_err(|error| self.error(error))
     }
 
     fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError> {

@@ -12,6 +12,7 @@ use crate::formats::embedded::{
     MarkExample, NamedKey, NodeRecord, PurgedMembership, Record, RedbPlace,
 };
 use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::described::own_records::OldFile;
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
 use crate::formats::redb::map_style::MapStyle;
 use crate::formats::redb::other_tables::leftovers::Leftovers;
@@ -124,6 +125,9 @@ pub struct RedbNote {
     /// The positions of index, term and vote, in a log whose encoding has no name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub described: Option<RecordedLayout>,
+    /// Present if the application writes its own records. `described` is then derived, and never stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_records: Option<OldFile>,
     /// How the program writes hashicorp/raft's entries, if not as Go does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub map_style: Option<MapStyle>,

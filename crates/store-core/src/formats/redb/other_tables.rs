@@ -52,7 +52,9 @@ pub use split::{Split, split};
 #[doc(hidden)]
 pub use state_file::StateFile;
 pub use view::{LogView, log_only};
-pub(in crate::formats::redb) use {applied::fault_if_behind, intact::IntactTables};
+pub(in crate::formats::redb) use {
+    applied::fault_if_behind, file::tree_rows, intact::IntactTables, kept::KeptTables,
+};
 pub(crate) use {
     applied::{AppliedKeys, Row},
     file::RedbFile,

@@ -12,6 +12,7 @@ pub use probe::{
     uses_one_file_per_group,
 };
 
+use std::any::Any;
 use std::ops::ControlFlow;
 use std::sync::OnceLock;
 
@@ -64,6 +65,27 @@ impl RedbStore {
     /// Why the file was recognised as a Raft log, and how it was closed, one fact per line.
     pub(crate) fn evidence(&self) -> &[String] {
         &self.evidence
+    }
+
+    /// The reader of `store`, if that is one redb file, and no view of it.
+    pub(super) fn behind(store: &dyn Store) -> Option<&RedbStore> {
+        store.reader()?.downcast_ref()
+    }
+
+    pub(super) fn pages(&self) -> &Pages {
+        &self.pages
+    }
+
+    pub(super) fn tables(&self) -> &[Table] {
+        &self.tables
+    }
+
+    pub(super) fn log(&self) -> &Log {
+        &self.log
+    }
+
+    pub(super) fn has_entries_in(&self, table: &Table) -> bool {
+        self.roles.of(&table.name).is_some_and(|role| role.is_log)
     }
 
     /// Records the faults and tables of neighbouring files that belong to no group.
@@ -281,6 +303,10 @@ impl Store for RedbStore {
         }
     }
 
+    fn reader(&self) -> Option<&dyn Any> {
+        Some(self)
+    }
+
     fn unread(&self) -> Unread {
         self.log.unread()
     }
@@ -289,12 +315,12 @@ impl Store for RedbStore {
         let pages = &self.pages;
         let format = self.file_layout().format;
         match &self.log {
-            Log::Described(log) => log.printed(pages, format, None).map(Some),
+            Log::Described(log) => log.printed(pages, &self.tables, format, None).map(Some),
             Log::Named(assigned, _) => {
                 let found =
                     described::DescribedLog::find(pages, &self.tables, &Hint::of(assigned))?;
                 let codec = assigned.look_alike.is_none().then_some(assigned.schema.codec);
-                found.map(|log| log.printed(pages, format, codec)).transpose()
+                found.map(|log| log.printed(pages, &self.tables, format, codec)).transpose()
             }
         }
     }

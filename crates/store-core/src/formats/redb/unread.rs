@@ -4,6 +4,7 @@
 use crate::api::{Format, Store};
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::described::own_records::cannot_read_vote;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::schemas;
 use crate::formats::redb::stable::StateRecord;
@@ -68,6 +69,9 @@ pub(crate) fn has_known_terms_in(store: &dyn Store, group: &GroupId, state: &Log
 pub fn has_unknown_vote(store: &dyn Store, state: &LogState) -> bool {
     if state.hard.vote.is_some() && state.hard.term.is_some() {
         return false;
+    }
+    if cannot_read_vote(state) {
+        return true;
     }
     let unread = store.unread();
     let is_unread = unread.doubts().next().is_some()

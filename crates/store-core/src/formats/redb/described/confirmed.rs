@@ -12,9 +12,11 @@ use crate::api::{Format, OpenOptions, RedbSchema, Store, StoreError};
 use crate::formats::embedded::{Instructions, Rollback};
 use crate::formats::redb::described::layout::LogLayout;
 use crate::formats::redb::described::optional::confirms;
+use crate::formats::redb::described::own_records::{has_own_records, layout_of_entries};
 use crate::formats::redb::described::reading::Given;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
+use raftlog_model::LogState;
 
 /// Unlike a layout file, it is ignored for a file that it does not fit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -37,6 +39,9 @@ impl ConfirmedLayout {
         }
         let group = store.groups().ok()?.into_iter().next()?;
         let state = store.state(&group).ok()?;
+        if is_fastlog && has_own_records(&state) {
+            return ConfirmedLayout::of_own_records(store, state);
+        }
         let recorded = RedbNote::read(&state.note).described;
         let has_guess = match &supplied {
             Some(layout) => layout.has_guessed_fields(),
@@ -60,6 +65,12 @@ impl ConfirmedLayout {
             layout: serde_json::to_string(&layout).ok()?,
             is_binding: is_fastlog && RecordedLayout::of(&state).is_some(),
         })
+    }
+
+    /// The reader of such a log has already combined its layouts, and has removed their guesses.
+    fn of_own_records(store: &dyn Store, state: LogState) -> Option<ConfirmedLayout> {
+        let layout = serde_json::to_string(&layout_of_entries(store, state)?).ok()?;
+        Some(ConfirmedLayout { layout, is_binding: true })
     }
 
     /// The first binding layout, or else the first of all.

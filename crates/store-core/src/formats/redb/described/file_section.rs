@@ -12,6 +12,8 @@ use crate::formats::redb::types::{StoredType, TableTypes};
 const ARROW: &str = " -> ";
 const CLASS: &str = ", class ";
 const WIDTH: &str = ", width ";
+/// A conversion with own records takes no more tables, and a printed layout must stay readable.
+pub(super) const OTHER_TABLES_MAX: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -23,6 +25,12 @@ pub struct FileSection {
     /// `KEY -> VALUE` for each table.
     #[serde(default)]
     types: BTreeMap<String, String>,
+    /// The same for the file's other tables that have rows. Only a log with own records needs them.
+    #[serde(default)]
+    other_tables: BTreeMap<String, String>,
+    /// The same for the file's other tables that have none.
+    #[serde(default)]
+    empty_tables: BTreeMap<String, String>,
     /// The records with bytes that no field describes, as `TABLE/KEY`. Rollback cannot create them.
     #[serde(default)]
     pub(super) incomplete: BTreeSet<String>,
@@ -38,24 +46,50 @@ impl FileSection {
         incomplete: BTreeSet<String>,
         no_commit: bool,
     ) -> FileSection {
-        let words = |stored: &StoredType| {
-            let StoredType { class, name, width } = stored;
-            if StoredType::built_in(name, format).as_ref() == Some(stored) {
-                return name.clone();
-            }
-            let width = width.map(|width| format!("{WIDTH}{width}")).unwrap_or_default();
-            format!("{name}{CLASS}{class}{width}")
-        };
-        let line = |(table, TableTypes { key, value }): (&String, &TableTypes)| {
-            (table.clone(), format!("{}{ARROW}{}", words(key), words(value)))
-        };
         FileSection {
             format: format.number(),
             redb_2: format == RedbFormat::V3OfRedb2,
-            types: types.iter().map(line).collect(),
+            types: types
+                .iter()
+                .map(|(table, types)| (table.clone(), line(types, format)))
+                .collect(),
+            other_tables: BTreeMap::new(),
+            empty_tables: BTreeMap::new(),
             incomplete,
             no_commit,
         }
+    }
+
+    /// Adds a table that has no row of the log, unless it is listed already, or too many are.
+    pub(super) fn add_other_table(&mut self, name: &str, types: &TableTypes, has_rows: bool) {
+        let is_full = self.other_tables.len() + self.empty_tables.len() >= OTHER_TABLES_MAX;
+        if let Ok(format) = self.format()
+            && !is_full
+            && !self.types.contains_key(name)
+        {
+            let list = if has_rows { &mut self.other_tables } else { &mut self.empty_tables };
+            list.insert(name.to_owned(), line(types, format));
+        }
+    }
+
+    /// The tables that have rows, but none of the log.
+    pub(super) fn other_table_names(&self) -> Vec<String> {
+        self.other_tables.keys().cloned().collect()
+    }
+
+    /// The types of every table in the file. Empty if the section is invalid.
+    pub(super) fn all_types(&self) -> BTreeMap<String, TableTypes> {
+        let lists = self.lists().into_iter();
+        lists.flat_map(|(name, lines)| self.types_in(name, lines).unwrap_or_default()).collect()
+    }
+
+    /// The lists of tables, with their names in the section.
+    fn lists(&self) -> [(&'static str, &BTreeMap<String, String>); 3] {
+        [
+            ("types", &self.types),
+            ("other_tables", &self.other_tables),
+            ("empty_tables", &self.empty_tables),
+        ]
     }
 
     pub(super) fn format(&self) -> Result<RedbFormat, String> {
@@ -66,9 +100,20 @@ impl FileSection {
             .ok_or_else(|| format!("expected 2 or 3 as the file format, found {}", self.format))
     }
 
-    /// The types of each table, or the part of the section that is wrong, and why.
+    /// The types of each table of the log, or the part of the section that is wrong, and why.
     pub(super) fn located_types(
         &self,
+    ) -> Result<BTreeMap<String, TableTypes>, (LayoutPart, String)> {
+        for (name, lines) in self.lists() {
+            self.types_in(name, lines)?;
+        }
+        self.types_in("types", &self.types)
+    }
+
+    fn types_in(
+        &self,
+        list: &str,
+        lines: &BTreeMap<String, String>,
     ) -> Result<BTreeMap<String, TableTypes>, (LayoutPart, String)> {
         let format =
             self.format().map_err(|what| (LayoutPart::value(&["file", "format"]), what))?;
@@ -88,10 +133,10 @@ impl FileSection {
             });
             types.ok_or_else(|| {
                 let what = format!("expected types such as \"u64 -> &[u8]\" for the table {table:?}, found {line:?}");
-                (LayoutPart::value(&["file", "types", table]), what)
+                (LayoutPart::value(&["file", list, table]), what)
             })
         };
-        self.types.iter().map(table).collect()
+        lines.iter().map(table).collect()
     }
 
     /// The lines of the section after its heading.
@@ -100,8 +145,10 @@ impl FileSection {
         if self.redb_2 {
             lines.push("redb_2 = true".to_owned());
         }
-        for (table, types) in &self.types {
-            lines.push(format!("types.{} = {}", quoted(table), quoted(types)));
+        for (list, tables) in self.lists() {
+            for (table, types) in tables {
+                lines.push(format!("{list}.{} = {}", quoted(table), quoted(types)));
+            }
         }
         if !self.incomplete.is_empty() {
             let records: Vec<String> = self.incomplete.iter().map(|name| quoted(name)).collect();
@@ -112,4 +159,17 @@ impl FileSection {
         }
         lines
     }
+}
+
+/// `KEY -> VALUE` for a table in a file of this `format`.
+fn line(types: &TableTypes, format: RedbFormat) -> String {
+    let words = |stored: &StoredType| {
+        let StoredType { class, name, width } = stored;
+        if StoredType::built_in(name, format).as_ref() == Some(stored) {
+            return name.clone();
+        }
+        let width = width.map(|width| format!("{WIDTH}{width}")).unwrap_or_default();
+        format!("{name}{CLASS}{class}{width}")
+    };
+    format!("{}{ARROW}{}", words(&types.key), words(&types.value))
 }

@@ -76,8 +76,7 @@ impl<'l> EntryReader<'l> {
     /// The entry whose payload is the whole row.
     pub fn entry(&self, index: LogIndex, row: SharedBytes) -> Result<Entry, BadRow> {
         let term = self.term(index, &row)?;
-        let head = self.codec.and_then(|codec| codec.head_in(&row, 0..row.len(), index).ok());
-        let kind = head.map_or(EntryKind::Command, |decoded| decoded.head.kind);
+        let kind = kind_of_row(self.codec, index, &row);
         Ok(Entry {
             index,
             term,
@@ -106,6 +105,12 @@ impl<'l> EntryReader<'l> {
         }
         Ok(if self.layout.log.term.is_some() { ends } else { None })
     }
+}
+
+/// A row that no `codec` decodes counts as a command.
+pub fn kind_of_row(codec: Option<ValueCodec>, index: LogIndex, row: &SharedBytes) -> EntryKind {
+    let head = codec.and_then(|codec| codec.head_in(row, 0..row.len(), index).ok());
+    head.map_or(EntryKind::Command, |decoded| decoded.head.kind)
 }
 
 /// The end of a message about an unreadable row, if the row looks compressed. Otherwise empty.

@@ -94,6 +94,11 @@ impl Guesses {
         self.0.get(&record.name()).is_some_and(|names| names.contains_key(ROLE))
     }
 
+    /// Whether the field `name` of `[log]` is a guess.
+    pub(super) fn has_field_of_log(&self, name: &str) -> bool {
+        self.0.get(LOG).is_some_and(|names| names.contains_key(name))
+    }
+
     /// The guessed field with this `role` in `record`.
     pub(super) fn field(&self, record: &Record, role: Role) -> Option<Field> {
         Field::try_from(self.0.get(&record.name())?.get(role.as_str())?.clone()).ok()

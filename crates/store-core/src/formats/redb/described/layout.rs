@@ -321,7 +321,15 @@ impl LogLayout {
     pub fn keys_of(section: &str) -> Vec<&'static str> {
         match section {
             "" => vec!["version", "guessed", "file", "log", "record"],
-            "file" => vec!["format", "redb_2", "types", "incomplete", "no_commit"],
+            "file" => vec![
+                "format",
+                "redb_2",
+                "types",
+                "other_tables",
+                "empty_tables",
+                "incomplete",
+                "no_commit",
+            ],
             "log" => vec!["table", "key", "term", "index", "leader", "codec"],
             "record" => [&["table", "key"], Role::NAMES].concat(),
             _ => Vec::new(),
@@ -345,6 +353,12 @@ impl LogLayout {
     pub fn given_in(schema: &RedbSchema) -> Option<LogLayout> {
         let Given { layout, corrects, .. } = Given::in_schema(schema)?;
         corrects.then_some(layout)
+    }
+
+    /// A layout without records.
+    pub(super) fn of_log(log: Log) -> LogLayout {
+        let guessed = Guesses::default();
+        LogLayout { version: LogLayout::VERSION, file: None, guessed, log, records: Vec::new() }
     }
 
     /// The layout as a file.

@@ -10,6 +10,7 @@
 //!
 //! `printed` writes the layout file, which also has the fields in doubt.
 
+mod certainty;
 mod groups;
 mod missed_entries;
 mod printed;

@@ -25,6 +25,8 @@
 //! 5. A rollback updates the records (`rollback`), and writes all rows back (`write`). A field that is
 //!    only a guess is an obstacle to the rollback, unless the log keeps its original records (`guesses`).
 //!
+//! `own_records` replaces steps 4 and 5 for an application that keeps writing all its own records.
+//!
 //! `field` and `key` are the two small languages of a layout. `parts` examines the bytes of a row that no
 //! field describes.
 
@@ -38,10 +40,13 @@ mod for_adapter;
 mod guesses;
 mod key;
 mod layout;
+#[cfg(feature = "layout-text")]
+pub mod layout_text;
 mod log;
 mod marks;
 mod newest_vote;
 mod optional;
+pub mod own_records;
 mod parts;
 mod reading;
 mod recorded;
@@ -75,6 +80,7 @@ pub(super) use {
 };
 pub(in crate::formats) use {
     field::Number,
+    fit::kind_of_row,
     parts::{holds_number, with_number},
     rollback::{Adapted, Returning},
 };

@@ -4,6 +4,7 @@
 use crate::api::LogSource;
 use crate::formats::embedded::{GroupLayout, current_candidate, entry_at};
 use crate::formats::redb::described::layout::LogLayout;
+use crate::formats::redb::described::own_records::has_own_records;
 use crate::formats::redb::described::rollback::Returning;
 use raftlog_model::{GroupId, HardState, LogState};
 
@@ -21,6 +22,10 @@ pub fn settle_vote(
     group: &GroupId,
     given: Option<&LogLayout>,
 ) {
+    // Such a log has no HardState, and its reader has taken the values from the keys.
+    if has_own_records(state) {
+        return;
+    }
     if let Some(layout) = GroupLayout::in_store(state, store, group) {
         layout.settle(state);
         return;

@@ -17,6 +17,7 @@ use crate::formats::redb::described::file_section::FileSection;
 use crate::formats::redb::described::guesses::Guesses;
 use crate::formats::redb::described::key::{GROUP, KeyPattern};
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
+use crate::formats::redb::described::own_records;
 use crate::formats::redb::described::parts::Part;
 use crate::formats::redb::described::reading::{Given, print};
 use crate::formats::redb::note::{RedbNote, shows_commit};
@@ -107,6 +108,7 @@ impl RecordedLayout {
         let mut description = note.described?;
         description.doubt_commit_of_earlier_release(state, last);
         let mut layout = description.with_file_section(format, last, [&state.stable]);
+        own_records::add_tables(state, &mut layout);
         let mut doubts = description.mark_guesses_in(&mut layout);
         if !description.is_confirmed
             && let Some(doubt) = description.doubt_about_varints(last, [&state.stable])

@@ -85,9 +85,24 @@ impl Split {
         path: &Path,
         progress: &mut Progress<'_>,
     ) -> Result<Split, StoreError> {
+        Split::of_tables(fs, path, &|_| true, progress)
+    }
+
+    /// For a new file that gets the whole tables whose names `is_moved` accepts, and no other row.
+    ///
+    /// # Errors
+    /// `Fault` if any page of the file is damaged.
+    #[doc(hidden)]
+    pub fn of_tables(
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        is_moved: &dyn Fn(&str) -> bool,
+        progress: &mut Progress<'_>,
+    ) -> Result<Split, StoreError> {
         let file = RedbFile::open(fs.as_ref(), path)?;
         file.check(progress)?;
-        let kept = KeptTables::read(&file, file.tables.clone(), Vec::new(), progress)?;
+        let moved = file.tables.iter().filter(|table| is_moved(&table.name)).cloned().collect();
+        let kept = KeptTables::read(&file, moved, Vec::new(), progress)?;
         Ok(Split { fs: Arc::clone(fs), file, schema: schemas::described(true), kept })
     }
 

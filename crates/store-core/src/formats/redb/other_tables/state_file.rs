@@ -133,6 +133,11 @@ impl StateFile {
         Ok(records)
     }
 
+    /// Whether this is another store than the one that was split off from the log with this `state`.
+    pub fn lacks_tables_split_from(&self, state: &raftlog_model::LogState) -> bool {
+        super::lacks_split_tables(self, state)
+    }
+
     pub(crate) fn path(&self) -> PathBuf {
         self.pages.path().to_path_buf()
     }

@@ -14,7 +14,9 @@ use crate::formats::redb::described::layout::{Log, Record};
 use crate::formats::redb::described::reading::{Doubt, print};
 use crate::formats::redb::described::records::value_words;
 use crate::formats::redb::page_reader::Pages;
-use raftlog_model::{IndexRange, Term};
+use crate::formats::redb::tables::Table;
+use crate::formats::redb::types::TableTypes;
+use raftlog_model::{GroupId, IndexRange, Term};
 
 /// What the rows of all groups show when they are read with the guesses.
 #[derive(Default)]
@@ -46,6 +48,7 @@ impl DescribedLog {
     pub fn printed(
         &self,
         pages: &Pages,
+        tables: &[Table],
         format: RedbFormat,
         codec: Option<ValueCodec>,
     ) -> Result<PrintedLayout, StoreError> {
@@ -72,6 +75,18 @@ impl DescribedLog {
         let last = groups.clone().filter_map(Group::last_index).max();
         let stables = groups.take(SAMPLED_GROUPS_MAX).map(|group| &group.stable);
         let mut printed = whole.with_file_section(format, last, stables.clone());
+        // A node that joins with own records gets these tables from its rollback.
+        if let Some(file) = &mut printed.file
+            && self.found.groups.keys().eq([&GroupId::Unnamed])
+        {
+            for table in tables.iter().filter(|table| !table.definition.is_multimap) {
+                file.add_other_table(
+                    &table.name,
+                    &TableTypes::of(table),
+                    table.definition.rows > 0,
+                );
+            }
+        }
         let mut plausible = reading.plausible(survey.breaks_rules);
         if let Some(codec @ ValueCodec::Openraft(Encoding::Bincode2, _)) = codec {
             for layout in [&mut printed, &mut plausible] {

@@ -1,0 +1,239 @@
+//! Converts a redb log for an application that keeps writing its own records, and rolls it back.
+//!
+//! Both directions copy every row, so neither needs the planner of `rollback.rs`, and neither has a
+//! question about a record. Each presents its source through a view, and then takes the usual steps.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::event::{Observer, Phase};
+use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::other_tables::{SecondFile, Sharing, refuse_same_place, watched};
+use crate::migrate::{
+    Error, LossName, Options, Outcome, Request, Source, Task, convert, outcome_of,
+};
+use crate::model::{GroupId, LogState};
+use crate::store::embedded::{Instructions, StoreKind};
+use crate::store::open::app_files::{kind_of_store, why_outdated};
+use crate::store::redb::described::LogLayout;
+use crate::store::redb::described::own_records::{Departure, OwnRollback, state_with_own_records};
+use crate::store::redb::other_tables::{Split, StateFile, Whereabouts, whereabouts};
+use crate::store::redb::tables_of_file;
+use crate::store::target::Target;
+use crate::store::target::placeholder::Placeholder;
+use crate::store::{Format, Input, RedbFormat, StoreError};
+use crate::vfs::{Fs, parent_of};
+
+/// What to do with a FastLog that was converted without own records.
+pub(crate) const CONVERT_AGAIN: &str = "return to redb with `raftlog revert`, or with `raftlog rollback` \
+    if the node has run since its conversion, and repeat this command";
+
+/// Whether a conversion of `source` to the format `to` is the rollback of a log with own records.
+pub(super) fn is_rollback(source: Source<'_>, to: Format) -> bool {
+    to == Format::Redb && state_with_own_records(source.store).is_some()
+}
+
+/// Refuses the parts of a `request` that do not apply to a log with own records.
+pub(super) fn refuse_other_flags(request: &Request, source: Source<'_>) -> Result<(), StoreError> {
+    let refused = |what: &str, next_step: &str| {
+        let path = source.path.to_owned();
+        Err(StoreError::Refused { path, what: what.to_owned(), next_step: next_step.to_owned() })
+    };
+    let has_own_records = state_with_own_records(source.store).is_some();
+    if !request.own_records && !has_own_records {
+        return Ok(());
+    }
+    let format = source.store.format();
+    if request.own_records && !has_own_records && format == Format::FastLog {
+        return refused("this FastLog was not converted with --own-records", CONVERT_AGAIN);
+    }
+    let has_wrong_source = format != Format::Redb && !has_own_records;
+    if request.own_records && (request.to != Format::FastLog || has_wrong_source) {
+        return refused("--own-records converts only from redb to FastLog", "omit --own-records");
+    }
+    let names_schema = request.to == Format::Redb && request.target_schema(false).is_some();
+    if !request.redb_keys.is_empty() || names_schema {
+        let what =
+            "the application writes its own records, so raftlog needs neither keys nor a schema";
+        return refused(what, "omit --redb-key, --redb-schema and --to-redb-schema");
+    }
+    Ok(())
+}
+
+/// Checks the rollback of `source`. `None` unless that is a log with own records.
+pub(super) fn plan_rollback<'s>(
+    source: Source<'s>,
+    instructions: &Instructions,
+    format: Option<RedbFormat>,
+) -> Result<Option<OwnRollback<'s>>, StoreError> {
+    let Some(state) = state_with_own_records(source.store) else { return Ok(None) };
+    let layout = instructions.layout.as_ref();
+    let file = instructions.file.clone();
+    OwnRollback::plan(source.store, source.path, &state, layout, format, file).map(Some)
+}
+
+/// Converts a redb log. A `second_file` gets the tables that are not the log's.
+pub(super) fn depart(
+    task: Task<'_>,
+    target: Target,
+    second_file: Option<SecondFile<'_>>,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let source = task.source;
+    let file = match second_file {
+        Some(SecondFile::To(file)) => Some(file),
+        Some(SecondFile::From(path, _)) => return Err(wrong_direction(path.to_owned())),
+        None => None,
+    };
+    let departure = Departure::read(source.store, source.path, file.is_some())?;
+    let task = Task { source: source.through(Some(&departure)), ..task };
+    let Some(file) = file else {
+        let mut migrated = convert(task, target, None, observer);
+        if let Some((outcome, why)) = outcome_of(&mut migrated).zip(departure.obstacle()) {
+            let note = format!("the other tables cannot stay with the log: {why}");
+            outcome.migration.plan.notes.push(note);
+        }
+        return migrated;
+    };
+    file.refuse_overlap(source.path)?;
+    refuse_same_place(&file, &target)?;
+    let moved = departure.other_tables();
+    let split = watched(Phase::Verifying, observer, |progress| {
+        Split::of_tables(target.fs(), source.path, &|name| moved.contains(name), progress)
+    })?;
+    let file = file.with_permissions_of(source.path)?;
+    let destined = task.destined.and_then(|destined| destined.state.as_deref());
+    let final_path = destined.unwrap_or(file.path()).to_owned();
+    let sharing = Sharing::Split { split, file, final_path, key_count: 0, key_names: Vec::new() };
+    let mut outcome = convert(task, target, Some(&sharing), observer)?;
+    let note = format!("these tables stay with the log: {}", departure.own_tables().join(", "));
+    outcome.migration.plan.notes.push(note);
+    Ok(outcome)
+}
+
+/// Rolls the log back. A `second_file` has the tables that were split off.
+pub(super) fn roll_back(
+    task: Task<'_>,
+    rollback: &OwnRollback<'_>,
+    target: Target,
+    second_file: Option<SecondFile<'_>>,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let joined = match second_file {
+        Some(SecondFile::From(path, file)) => Some((path.to_owned(), file)),
+        Some(SecondFile::To(file)) => return Err(wrong_direction(file.path().to_owned())),
+        None => None,
+    };
+    if let Some((path, _)) = &joined {
+        target.refuse_overlap(path)?;
+    }
+    let fs = Arc::clone(target.fs());
+    let state = task.source.store.state(&GroupId::Unnamed)?;
+    let own_loss = match &joined {
+        Some((path, file)) => loss_with_file(fs.as_ref(), &state, path, file),
+        None => loss_without_file(fs.as_ref(), task.source, &state, rollback),
+    };
+    let keys = watched(Phase::Verifying, observer, |progress| rollback.keys(progress))?;
+    let options = Options { sink: rollback.sink_options(), ..task.options.clone() };
+    let task = Task {
+        source: task.source.through(Some(rollback)),
+        options: &options,
+        loss_in_node: task.loss_in_node.or(own_loss.as_ref()),
+        ..task
+    };
+    let sharing = Sharing::OwnKeys { keys, fs, path: joined.map(|(path, _)| path) };
+    convert(task, target, Some(&sharing), observer)
+}
+
+fn wrong_direction(path: PathBuf) -> Error {
+    StoreError::Refused {
+        path,
+        what: "a conversion writes the file of the other tables, and a rollback reads it"
+            .to_owned(),
+        next_step:
+            "use --other-tables-to for the conversion, and --other-tables-from for the rollback"
+                .to_owned(),
+    }
+    .into()
+}
+
+/// What is lost if the rollback takes the other tables from `file`.
+fn loss_with_file(
+    fs: &dyn Fs,
+    state: &LogState,
+    path: &Path,
+    file: &StateFile,
+) -> Option<ExplainedLoss> {
+    let shown = path.display();
+    if file.lacks_tables_split_from(state) {
+        let reason = format!(
+            "{shown} has none of the tables that were moved out of the log's file, so it is not the \
+             state machine that the redb build expects"
+        );
+        return Some(ExplainedLoss::once(LossName::StateMachine, reason));
+    }
+    let why = why_outdated(fs, path, &[(GroupId::Unnamed, state.clone())])?;
+    Some(ExplainedLoss::once(LossName::StaleStateMachine, format!("{shown} {why}")))
+}
+
+/// What is lost if the rollback writes only the rows of the log.
+fn loss_without_file(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    state: &LogState,
+    rollback: &OwnRollback<'_>,
+) -> Option<ExplainedLoss> {
+    let reason = match whereabouts(state) {
+        Some(Whereabouts::SplitOff) => "the state machine was moved to a separate file, and the \
+            application would start without it"
+            .to_owned(),
+        Some(_) => return None,
+        None => {
+            let table = rollback.absent_tables().first()?;
+            // A log that has all its entries can rebuild the state machine.
+            let is_compacted = state.bounds.is_some_and(|bounds| bounds.first().0 > 1);
+            if !is_compacted && files_with_absent_tables(fs, source, rollback).is_empty() {
+                return None;
+            }
+            format!(
+                "the other nodes have rows in the table {table:?}, and this log has none, so the \
+                 application may keep that table in a separate file"
+            )
+        }
+    };
+    Some(ExplainedLoss::once(LossName::StateMachine, reason))
+}
+
+/// For a node that has never had a redb log: the file beside it that has the tables which the layout lists
+/// for that log's file. No conversion has recorded it.
+pub(super) fn state_of_new_node(
+    fs: &dyn Fs,
+    request: &Request,
+    opened: Input<'_>,
+) -> Option<PathBuf> {
+    let source = Source::of(opened);
+    if whereabouts(&state_with_own_records(source.store)?).is_some() {
+        return None;
+    }
+    let instructions =
+        Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
+    let rollback = plan_rollback(source, &instructions, None).ok()??;
+    let [file] = <[PathBuf; 1]>::try_from(files_with_absent_tables(fs, source, &rollback)).ok()?;
+    // Beside the log of another shard, the file may be that shard's.
+    (Placeholder::all_in(fs, parent_of(&file)).len() <= 1).then_some(file)
+}
+
+fn files_with_absent_tables(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    rollback: &OwnRollback<'_>,
+) -> Vec<PathBuf> {
+    let absent = rollback.absent_tables();
+    if absent.is_empty() {
+        return Vec::new();
+    }
+    let mut files = fs.list(parent_of(source.path)).unwrap_or_default();
+    files.retain(|file| kind_of_store(fs, file) == Some(StoreKind::Redb));
+    files.retain(|file| tables_of_file(fs, file).iter().any(|table| absent.contains(table)));
+    files
+}
