@@ -24,6 +24,7 @@ use crate::store::embedded::{Boundaries, ConfirmedMarks};
 use crate::store::open::app_files::take_newer_vote;
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
 use crate::store::redb::described::SCHEMA_NAME;
+use crate::store::redb::described::own_records::cannot_read_vote;
 use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
 use crate::store::servers::libraries::{commit_before_log, reads_from_first_entry};
 use crate::store::snapshots::{Proven, is_hashicorp_format};
@@ -380,7 +381,7 @@ impl<'s> Reader<'s> {
             .for_dialect(memberships.dialect)
             .with_snapshot_before_term(store.format() == Format::FastLog)
             .with_places_of_vote(places_of_vote(&state, || store.other_contents()))
-            .with_unread_term(is_term_reported || has_lost_keys);
+            .with_unread_term(is_term_reported || has_lost_keys || cannot_read_vote(&state));
         let pass = Pass {
             store,
             group: &group,

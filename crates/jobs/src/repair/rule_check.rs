@@ -8,6 +8,7 @@ use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair};
 use crate::rules::{Checker, PurgeMark, Surroundings};
 use crate::store::Format;
 use crate::store::open::{SinkOptions, memberships, profile, purge_mark, terms_may_fall};
+use crate::store::redb::described::own_records::cannot_read_vote;
 use crate::store::redb::places_of_vote;
 use crate::store::salvage::{Salvaged, StateOrigin};
 use crate::store::snapshots::Proven;
@@ -63,7 +64,8 @@ impl<'s> RuleCheck<'s> {
         let checker = Checker::new(group, state, surroundings)
             .for_dialect(dialect.unwrap_or_default())
             .with_snapshot_before_term(job.salvage.format() == Format::FastLog)
-            .with_places_of_vote(places_of_vote(state, || job.salvage.other_contents()));
+            .with_places_of_vote(places_of_vote(state, || job.salvage.other_contents()))
+            .with_unread_term(cannot_read_vote(state));
         RuleCheck { state, checker, found: Findings::default(), last: None, gaps: Vec::new() }
     }
 

@@ -12,7 +12,9 @@ use crate::api::{Format, OpenOptions, RedbSchema, Store, StoreError};
 use crate::formats::embedded::{Instructions, Rollback};
 use crate::formats::redb::described::layout::LogLayout;
 use crate::formats::redb::described::optional::confirms;
-use crate::formats::redb::described::own_records::{has_own_records, layout_of_entries};
+use crate::formats::redb::described::own_records::{
+    cannot_read_vote, has_own_records, layout_of_entries,
+};
 use crate::formats::redb::described::reading::Given;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
@@ -27,6 +29,10 @@ pub struct ConfirmedLayout {
     /// that FastLog only if it is read in the same way, even if raftlog could decode it.
     #[serde(default)]
     pub is_binding: bool,
+    /// Whether it is from a log with own records whose vote raftlog could not read. The rollback has
+    /// copied those keys, so the redb log needs no more attention than that log did.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    omits_vote: bool,
 }
 
 impl ConfirmedLayout {
@@ -64,13 +70,15 @@ impl ConfirmedLayout {
         Some(ConfirmedLayout {
             layout: serde_json::to_string(&layout).ok()?,
             is_binding: is_fastlog && RecordedLayout::of(&state).is_some(),
+            omits_vote: false,
         })
     }
 
     /// The reader of such a log has already combined its layouts, and has removed their guesses.
     fn of_own_records(store: &dyn Store, state: LogState) -> Option<ConfirmedLayout> {
+        let omits_vote = cannot_read_vote(&state);
         let layout = serde_json::to_string(&layout_of_entries(store, state)?).ok()?;
-        Some(ConfirmedLayout { layout, is_binding: true })
+        Some(ConfirmedLayout { layout, is_binding: true, omits_vote })
     }
 
     /// The first binding layout, or else the first of all.
@@ -98,6 +106,7 @@ impl ConfirmedLayout {
                 corrects: false,
                 is_optional: !confirmed.is_binding,
                 is_recorded: true,
+                omits_vote: confirmed.omits_vote,
                 types: None,
             };
             options.redb.layout = RedbSchema::from(given).layout;
@@ -127,8 +136,8 @@ pub fn without_recorded_layout(
     };
     let plain = given.without_schema();
     let Some(described) = open_without_doubts(given)? else { return Ok(Some(plain)) };
-    let is_binding = Given::in_schema(given).is_some_and(|given| !given.is_optional);
-    if is_binding && described.unread().places_of_vote.is_empty() {
+    let binding = Given::in_schema(given).filter(|given| !given.is_optional);
+    if binding.is_some_and(|it| it.omits_vote || described.unread().places_of_vote.is_empty()) {
         return Ok(None);
     }
     let Some(found) = open_without_doubts(&plain)? else { return Ok(None) };

@@ -344,6 +344,7 @@ impl LogLayout {
             corrects: true,
             is_optional: false,
             is_recorded: false,
+            omits_vote: false,
             types: None,
         }
         .into()

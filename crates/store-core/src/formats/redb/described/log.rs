@@ -191,7 +191,8 @@ impl DescribedLog {
             findings.push(warning(Code::UNDECODABLE, words));
         }
         if findings.iter().all(|finding| finding.code != Code::MISSING_TERM) {
-            findings.extend(unread_vote(&self.unread()));
+            let severity = if self.reading.omits_vote { Severity::Info } else { Severity::Warning };
+            findings.extend(unread_vote(&self.unread()).map(|it| it.as_severity(severity)));
         }
         findings
     }

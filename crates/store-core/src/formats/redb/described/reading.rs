@@ -21,6 +21,8 @@ pub struct Given {
     pub is_optional: bool,
     /// Whether it is a [`ConfirmedLayout`](super::ConfirmedLayout).
     pub is_recorded: bool,
+    /// See [`ConfirmedLayout::omits_vote`](super::ConfirmedLayout).
+    pub omits_vote: bool,
     /// The tables that go with the log, if a converted log records them.
     pub types: Option<BTreeMap<String, TableTypes>>,
 }
@@ -93,6 +95,8 @@ pub struct Reading {
     pub guessed_fields: Vec<Doubt>,
     /// Whether the user has given the layout.
     pub is_given: bool,
+    /// See [`Given::omits_vote`].
+    pub omits_vote: bool,
     /// See [`Given::types`].
     pub types: Option<BTreeMap<String, TableTypes>>,
 }
@@ -110,7 +114,7 @@ impl Reading {
     }
 
     pub fn in_schema(schema: &RedbSchema) -> Option<Reading> {
-        let Given { layout, types, corrects, .. } = Given::in_schema(schema)?;
+        let Given { layout, types, corrects, omits_vote, .. } = Given::in_schema(schema)?;
         Some(Reading {
             layout,
             types,
@@ -118,6 +122,7 @@ impl Reading {
             look_alikes: Vec::new(),
             guessed_fields: Vec::new(),
             is_given: corrects,
+            omits_vote,
         })
     }
 
@@ -131,6 +136,7 @@ impl Reading {
             look_alikes,
             guessed_fields: Vec::new(),
             is_given: false,
+            omits_vote: false,
         }
     }
 

@@ -108,7 +108,7 @@ impl RecordedLayout {
         let mut description = note.described?;
         description.doubt_commit_of_earlier_release(state, last);
         let mut layout = description.with_file_section(format, last, [&state.stable]);
-        own_records::add_tables(state, &mut layout);
+        own_records::complete_file_section(state, &mut layout);
         let mut doubts = description.mark_guesses_in(&mut layout);
         if !description.is_confirmed
             && let Some(doubt) = description.doubt_about_varints(last, [&state.stable])
@@ -263,6 +263,7 @@ impl RecordedLayout {
             corrects: self.is_corrected,
             is_optional: false,
             is_recorded: false,
+            omits_vote: false,
             types: Some(self.types.clone()),
         }
         .into()

@@ -72,8 +72,15 @@ pub fn examine(
     let codec = inferred.codec.map(|codec| codec.as_str().to_owned());
     layout.log = Log { term, index, leader, codec, ..layout.log };
     let guessed_fields = Vec::from_iter(guessed_order);
-    let reading =
-        Reading { layout, doubts, look_alikes, guessed_fields, is_given: false, types: None };
+    let reading = Reading {
+        layout,
+        doubts,
+        look_alikes,
+        guessed_fields,
+        is_given: false,
+        omits_vote: false,
+        types: None,
+    };
     let outliers = inferred.outliers;
     Ok(Some(Scored { reading, signs, bounds: first.ends.bounds, outliers, mark_readings }))
 }

@@ -26,8 +26,8 @@ use crate::formats::redb::types::TableTypes;
 use raftlog_model::{GroupId, LogState};
 
 pub use departure::{Departure, KEY_BYTES_MAX, is_unchanged_source};
-pub use reading::{as_read, as_stored};
-pub(in crate::formats) use reading::{cannot_read_vote, layout_of_entries, note_about_unread_vote};
+pub use reading::{as_read, as_stored, cannot_read_vote};
+pub(in crate::formats) use reading::{layout_of_entries, note_about_unread_vote};
 pub use rollback::{OwnKeys, OwnRollback};
 pub use rows::as_keys_of;
 pub(crate) use rows::table_digests;
@@ -63,12 +63,14 @@ pub fn state_with_own_records(store: &dyn Store) -> Option<LogState> {
     store.state(&GroupId::Unnamed).ok().filter(has_own_records)
 }
 
-/// Adds the other tables of the old file to the printed `layout` of a group with this `state`.
-pub(super) fn add_tables(state: &LogState, layout: &mut LogLayout) {
+/// Completes the section `[file]` in the printed `layout` of a group with this `state`.
+pub(super) fn complete_file_section(state: &LogState, layout: &mut LogLayout) {
     let Some((old_file, file)) = RedbNote::read(&state.note).own_records.zip(layout.file.as_mut())
     else {
         return;
     };
+    // The record of the vote may have the commit index too.
+    file.no_commit &= !cannot_read_vote(state);
     let keys = reading::stored_keys(state);
     for (name, types) in &old_file.tables {
         file.add_other_table(name, types, rows::has_keys_in(&keys, name));
