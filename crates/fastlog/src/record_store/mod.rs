@@ -14,6 +14,7 @@ use std::fmt;
 use std::ops::RangeBounds;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use self::transaction::{KeyChange, index_range};
 pub use self::transaction::{Row, Transaction};
@@ -347,6 +348,15 @@ impl RecordStore {
         self.write_unwritten()?;
         self.log.sync()?;
         Ok(())
+    }
+
+    /// As [`FastLog::step`]. A store with [`Stepping::Caller`](crate::Stepping::Caller) needs this call
+    /// for its purges, and for the periodic sync of level 0.
+    ///
+    /// # Errors
+    /// As [`FastLog::step`].
+    pub fn step(&self) -> Result<Option<Duration>, RecordError> {
+        Ok(self.log.step()?)
     }
 
     /// As [`FastLog::counters`].
