@@ -27,6 +27,7 @@ mod purges;
 mod queued_batches;
 mod raft_calls;
 mod range_reads;
+mod record_store;
 mod size_limit;
 mod spares;
 mod tight_disk;

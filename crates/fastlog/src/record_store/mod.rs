@@ -8,8 +8,8 @@
 
 mod rows;
 mod transaction;
+mod unwritten;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeBounds;
 use std::path::Path;
@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use self::transaction::{KeyChange, index_range};
 pub use self::transaction::{Row, Transaction};
+use self::unwritten::Unwritten;
 use crate::counters::Counters;
 use crate::error::{Error, Refusal};
 use crate::format::{GroupNo, TEXT_MAX, TooLarge, own_key};
@@ -97,14 +98,13 @@ pub struct RecordStore {
     group: GroupNo,
     /// Held during a change, which depends on the rows that the log has.
     writing: Mutex<Writing>,
-    /// The unsynced keys that no batch has taken to the log yet.
-    unwritten: Mutex<BTreeMap<Vec<u8>, SharedBytes>>,
+    unwritten: Mutex<Unwritten>,
 }
 
 /// What the changes have added up to.
 #[derive(Default)]
 struct Writing {
-    /// The size of the unsynced keys since the last batch.
+    /// A copy of [`Unwritten::bytes`], so that most writes need only one lock.
     unwritten_bytes: usize,
     /// The size of the keys that were written since the last purge, most of which are garbage by now.
     key_bytes: u64,
@@ -187,7 +187,10 @@ impl RecordStore {
     pub fn get(&self, table: &str, key: impl AsRef<[u8]>) -> Option<SharedBytes> {
         let name = own_key(table, key.as_ref());
         let unwritten = lock(&self.unwritten);
-        unwritten.get(&name).cloned().or_else(|| self.log.stable_value(self.group, &name))
+        match unwritten.values().get(&name) {
+            Some(value) if !unwritten.is_in(&self.log) => Some(value.clone()),
+            _ => self.log.stable_value(self.group, &name),
+        }
     }
 
     /// All keys of `table` with their values, in the order of the keys' bytes.
@@ -195,7 +198,11 @@ impl RecordStore {
         let prefix = own_key(table, &[]);
         let unwritten = lock(&self.unwritten);
         let mut rows = self.log.stable_with_prefix(self.group, &prefix);
-        for (name, value) in unwritten.range(prefix.clone()..) {
+        if unwritten.is_in(&self.log) {
+            // The batch may have become visible after the first read.
+            return self.log.stable_with_prefix(self.group, &prefix).into_iter().collect();
+        }
+        for (name, value) in unwritten.values().range(prefix.clone()..) {
             let Some(key) = name.strip_prefix(prefix.as_slice()) else { break };
             rows.insert(key.to_vec(), value.clone());
         }
@@ -275,9 +282,7 @@ impl RecordStore {
         let key_bytes: usize = keys.iter().map(KeyChange::bytes).sum();
         let may_wait = writing.unwritten_bytes + key_bytes <= UNWRITTEN_BYTES_MAX;
         if batch.is_empty() && !needs_sync && may_wait {
-            self.keep_in_memory(keys)?;
-            writing.unwritten_bytes += key_bytes;
-            return Ok(());
+            return Ok(self.keep_in_memory(&mut writing, keys)?);
         }
         self.write_batch(&mut writing, batch, keys, needs_sync)?;
         if deletes_rows || writing.key_bytes >= self.log.settings().segment_bytes {
@@ -288,15 +293,20 @@ impl RecordStore {
         Ok(())
     }
 
-    fn keep_in_memory(&self, keys: Vec<KeyChange>) -> Result<(), Refusal> {
+    fn keep_in_memory(&self, writing: &mut Writing, keys: Vec<KeyChange>) -> Result<(), Refusal> {
         // Such a key would make every later batch fail.
         if let Some(key) = keys.iter().find(|key| key.name.len() > TEXT_MAX) {
             return Err(
                 TooLarge { what: "stable key", len: key.name.len(), limit: TEXT_MAX }.into()
             );
         }
-        let values = keys.into_iter().filter_map(|key| Some((key.name, key.value?)));
-        lock(&self.unwritten).extend(values);
+        let mut unwritten = lock(&self.unwritten);
+        for key in keys {
+            if let Some(value) = key.value {
+                unwritten.insert(key.name, value);
+            }
+        }
+        writing.unwritten_bytes = unwritten.bytes();
         Ok(())
     }
 
@@ -310,7 +320,7 @@ impl RecordStore {
     ) -> Result<(), Error> {
         let has_unwritten = writing.unwritten_bytes > 0;
         if has_unwritten {
-            for (name, value) in lock(&self.unwritten).iter() {
+            for (name, value) in lock(&self.unwritten).values() {
                 batch.set_stable_without_vote(self.group, name, &stable_value(value.clone()))?;
             }
         }
@@ -326,13 +336,16 @@ impl RecordStore {
         if batch.is_empty() {
             return Ok(());
         }
-        self.log.write(batch)?;
-        if has_unwritten {
-            lock(&self.unwritten).clear();
-        }
-        writing.unwritten_bytes = 0;
         writing.key_bytes += key_bytes as u64;
-        Ok(())
+        if !has_unwritten {
+            return self.log.write(batch);
+        }
+        lock(&self.unwritten).begin_write(&self.log);
+        let written = self.log.write(batch);
+        let mut unwritten = lock(&self.unwritten);
+        unwritten.end_write(&self.log, written.is_ok());
+        writing.unwritten_bytes = unwritten.bytes();
+        written
     }
 
     fn write_unwritten(&self) -> Result<(), Error> {

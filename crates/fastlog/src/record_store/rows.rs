@@ -25,6 +25,10 @@ pub(super) fn add_changes(
         return Ok(false);
     }
     let old = log.bounds(group);
+    if old.is_none() && log.last_index(group).is_some() {
+        // A command that rewrites the log may leave it empty after a compaction.
+        batch.clear(group);
+    }
     if let [RowChange::Store(entries)] = changes.as_slice()
         && continues(old, entries)
     {
@@ -146,6 +150,10 @@ impl Rows<'_> {
         }
         let first_stored = self.stored.first_key_value().map(|(index, _)| *index);
         if let Some(tail) = first_stored.and_then(|first| IndexRange::new(first, new.last())) {
+            if old.last().next().is_none() {
+                // A log that ends at the highest index refuses every append.
+                batch.truncate(group, tail.first());
+            }
             batch.append(group, &self.into_entries(tail)?)?;
         } else if let Some(after) = new.last().next().filter(|after| *after <= old.last()) {
             batch.truncate(group, after);
