@@ -35,6 +35,7 @@ mod raft_engine;
 mod raft_fastlog;
 mod raft_wal;
 mod readers;
+mod record_store;
 mod recover;
 mod redb_layouts;
 mod redb_logs;
