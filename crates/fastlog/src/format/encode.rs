@@ -397,6 +397,9 @@ impl Payload {
     ) -> Result<(), TooLarge> {
         check("stable key", key.len(), TEXT_MAX)?;
         check("stable value", value.bytes.len(), ENTRY_CONTENT_MAX)?;
+        if self.is_empty() {
+            self.bytes.reserve(RECORD_OVERHEAD_BYTES + key.len() + value.bytes.len());
+        }
         self.record(STABLE_PUT, group, |out| {
             out.push(match value.integer {
                 None => 0,

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::RecordError;
-use super::transaction::RowChange;
+use super::transaction::{RowChange, RowChanges};
 use crate::error::{Error, Refusal};
 use crate::format::{BATCH_BYTES_MAX, GroupNo, TooLarge};
 use crate::log::FastLog;
@@ -18,10 +18,11 @@ use raftlog_model::{Entry, IndexRange, LogId, LogIndex};
 pub(super) fn add_changes(
     log: &FastLog,
     group: GroupNo,
-    changes: Vec<RowChange>,
+    changes: RowChanges,
     batch: &mut Batch,
 ) -> Result<bool, RecordError> {
-    if changes.is_empty() {
+    let RowChanges { earlier, stored } = changes;
+    if earlier.is_empty() && stored.is_empty() {
         return Ok(false);
     }
     let old = log.bounds(group);
@@ -29,16 +30,15 @@ pub(super) fn add_changes(
         // A command that rewrites the log may leave it empty after a compaction.
         batch.clear(group);
     }
-    if let [RowChange::Store(entries)] = changes.as_slice()
-        && continues(old, entries)
-    {
-        batch.append(group, entries)?;
+    if earlier.is_empty() && continues(old, &stored) {
+        batch.append(group, &stored)?;
         return Ok(false);
     }
     let mut rows = Rows { log, group, old, stored: BTreeMap::new(), deleted: Vec::new() };
-    for change in changes {
+    for change in earlier {
         rows.apply(change);
     }
+    rows.apply(RowChange::Store(stored));
     let new = rows.bounds()?;
     rows.drop_unchanged()?;
     Ok(rows.add_operations(new, batch)?)

@@ -44,6 +44,13 @@ pub(super) enum RowChange {
     Delete(IndexRange),
 }
 
+#[derive(Default)]
+pub(super) struct RowChanges {
+    pub(super) earlier: Vec<RowChange>,
+    /// The rows that were stored after the last deletion. Most transactions have nothing else.
+    pub(super) stored: Vec<Entry>,
+}
+
 pub(super) struct KeyChange {
     /// The stable key.
     pub(super) name: Vec<u8>,
@@ -62,7 +69,7 @@ impl KeyChange {
 #[derive(Default)]
 #[must_use = "a transaction changes nothing until it is passed to `RecordStore::write`"]
 pub struct Transaction {
-    pub(super) rows: Vec<RowChange>,
+    pub(super) rows: RowChanges,
     pub(super) keys: Vec<KeyChange>,
     /// Whether a key may change the term or the vote.
     pub(super) needs_sync: bool,
@@ -80,18 +87,17 @@ impl Transaction {
     ///
     /// If a row is replaced, or is added before the first one, the store writes all later rows again.
     pub fn store_rows(&mut self, rows: impl IntoIterator<Item = Row>) -> &mut Transaction {
-        let entries = rows.into_iter().map(Row::into_entry);
-        match self.rows.last_mut() {
-            Some(RowChange::Store(earlier)) => earlier.extend(entries),
-            _ => self.rows.push(RowChange::Store(entries.collect())),
-        }
+        self.rows.stored.extend(rows.into_iter().map(Row::into_entry));
         self
     }
 
     /// Deletes the rows in `range` that exist: at the front with `..=last`, at the end with `first..`, or
     /// all with `..`. Their space is freed in the background.
     pub fn delete_rows(&mut self, range: impl RangeBounds<u64>) -> &mut Transaction {
-        self.rows.extend(index_range(&range).map(RowChange::Delete));
+        if let Some(range) = index_range(&range) {
+            let stored = std::mem::take(&mut self.rows.stored);
+            self.rows.earlier.extend([RowChange::Store(stored), RowChange::Delete(range)]);
+        }
         self
     }
 

@@ -170,7 +170,10 @@ impl Group {
         self.stable_bytes += value.as_ref().map_or(0, bytes);
         let stable = Arc::make_mut(&mut self.stable);
         let old = match value {
-            Some(value) => stable.insert(key.to_vec(), value),
+            Some(value) => match stable.get_mut(key) {
+                Some(stored) => Some(std::mem::replace(stored, value)),
+                None => stable.insert(key.to_vec(), value),
+            },
             None => stable.remove(key),
         };
         self.stable_bytes -= old.as_ref().map_or(0, bytes);

@@ -121,6 +121,13 @@ impl Tables {
 
     /// What [`Tables::state_bytes`] would be after `batch`.
     pub(crate) fn state_bytes_after(&self, batch: &Batch) -> u64 {
+        // The usual case, a vote or a commit index in one key, needs no maps.
+        if let [only] | [Effect { change: Change::Append(_), .. }, only] = batch.effects.as_slice()
+            && let Change::State { part, bytes, .. } = &only.change
+        {
+            let freed = self.group(only.group).map_or(0, |group| group.bytes_of(part));
+            return (self.state_bytes + bytes).saturating_sub(freed);
+        }
         // A batch may set a part several times, and only the last time counts.
         let mut new_sizes = BTreeMap::new();
         let mut removed_groups = BTreeMap::new();
