@@ -2,7 +2,7 @@
 //! `raftlog rollback`.
 
 mod cluster;
-mod commands;
+mod operator;
 mod oracle;
 mod stores;
 mod tables;

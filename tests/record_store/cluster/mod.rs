@@ -7,7 +7,7 @@ mod network;
 mod raft;
 mod storage;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use raftlog_fastlog::policy::Durability;
@@ -16,7 +16,7 @@ use self::machine::{Build, Crash, Machine};
 use self::network::{Cluster, Covered};
 use self::raft::Event;
 use self::storage::{Command, FIRST_VOTERS, NodeId};
-use super::commands::{self, Failure};
+use super::operator::{self, Failure, Operator};
 use crate::support::ci_or_deep;
 
 const NEW_NODE: NodeId = 4;
@@ -25,12 +25,12 @@ const NEW_NODE: NodeId = 4;
 fn switch(
     cluster: &mut Cluster,
     id: NodeId,
-    command: fn(&Path) -> Result<(), Failure>,
+    command: fn(&mut Operator, &Path) -> Result<(), Failure>,
     build: &Build,
 ) {
-    let machine = cluster.machine(id);
+    let machine = cluster.machines.get_mut(&id).unwrap();
     let before = machine.open_copy().load();
-    machine.operate(command).unwrap();
+    machine.operate(|dir| command(&mut cluster.operator, dir)).unwrap();
     machine.build = build.clone();
     assert_eq!(machine.open_copy().load(), before, "node {id}");
     cluster.start(id);
@@ -43,13 +43,13 @@ fn converted_cluster(seed: u64, level: Durability) -> (Cluster, Build) {
     cluster.settle();
     cluster.run_without_faults(4);
     cluster.stop(1);
-    let layout = cluster.machine(1).operate(commands::layout).unwrap();
+    let layout = cluster.machine(1).operate(operator::layout).unwrap();
     cluster.start(1);
     let build = Build::RecordStore { layout, level };
     for id in FIRST_VOTERS {
         cluster.stop(id);
         cluster.run_without_faults(2);
-        switch(&mut cluster, id, commands::migrate, &build);
+        switch(&mut cluster, id, Operator::migrate, &build);
         cluster.run_without_faults(3);
     }
     (cluster, build)
@@ -95,12 +95,12 @@ fn roll_back_all_nodes(cluster: &mut Cluster, seed: u64) {
             Some(crash) => cluster.crash(id, crash),
             None => cluster.stop(id),
         }
-        switch(cluster, id, commands::roll_back, &Build::Redb);
+        switch(cluster, id, Operator::roll_back, &Build::Redb);
         cluster.run_with_faults(3);
     }
 }
 
-fn live_and_roll_back(seed: u64) -> BTreeMap<Covered, u64> {
+fn live_and_roll_back(seed: u64) -> Cluster {
     let (mut cluster, build) = converted_cluster(seed, Durability::High);
     cluster.run_with_faults(60);
     let_a_node_lag(&mut cluster);
@@ -117,7 +117,7 @@ fn live_and_roll_back(seed: u64) -> BTreeMap<Covered, u64> {
     for raft in cluster.running.values() {
         assert_eq!(raft.state_machine.values, cluster.judge.acknowledged);
     }
-    cluster.covered
+    cluster
 }
 
 #[test]
@@ -134,12 +134,17 @@ fn a_cluster_moves_to_the_store_and_back_and_keeps_every_write_and_vote() {
         Covered::Crash(Crash::PartialPowerCut),
         Covered::LostUnsyncedData,
     ];
+    let mut covered = BTreeSet::new();
+    let mut questions = Vec::new();
     for seed in 0..ci_or_deep(2, 40) {
         println!("seed {seed}");
-        let covered = live_and_roll_back(seed);
-        println!("{covered:?}");
-        assert_eq!(Vec::from_iter(covered.into_keys()), expected);
+        let cluster = live_and_roll_back(seed);
+        println!("{} writes, {:?}", cluster.judge.acknowledged.len(), cluster.covered);
+        covered.extend(cluster.covered.into_keys());
+        questions.extend(cluster.operator.questions);
     }
+    assert_eq!(Vec::from_iter(covered), expected);
+    assert_eq!(questions, [""; 0]);
 }
 
 /// Shows that the power cuts lose unsynced data, and that the judge notices.

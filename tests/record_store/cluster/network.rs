@@ -8,6 +8,7 @@ use super::judge::Judge;
 use super::machine::{Build, Crash, Machine};
 use super::raft::{Event, Message, Raft};
 use super::storage::{Command, FIRST_VOTERS, NodeId};
+use crate::record_store::operator::Operator;
 
 const CRASHES: [Crash; 3] = [Crash::Kill, Crash::PowerCut, Crash::PartialPowerCut];
 const ROUNDS_TO_SETTLE_MAX: usize = 60;
@@ -29,6 +30,7 @@ pub struct Cluster {
     messages: Vec<Message>,
     last_value: u64,
     pub judge: Judge,
+    pub operator: Operator,
     pub covered: BTreeMap<Covered, u64>,
 }
 
@@ -42,6 +44,7 @@ impl Cluster {
             messages: Vec::new(),
             last_value: 0,
             judge: Judge::default(),
+            operator: Operator::default(),
             covered: BTreeMap::new(),
         };
         for id in FIRST_VOTERS {

@@ -107,7 +107,10 @@ fn append(style: &Style, state: &mut State, rng: &mut Rng) -> Change {
 
 /// `None` if the snapshot has all committed entries.
 fn compact(state: &mut State, rng: &mut Rng) -> Option<Change> {
-    let last = rng.choice(state.snapshot_index() + 1..state.commit + 1)?;
+    if state.commit == state.snapshot_index() {
+        return None;
+    }
+    let last = rng.u64(state.snapshot_index() + 1..=state.commit);
     state.snapshot = Some((last, state.terms[&last]));
     state.terms.retain(|index, _| *index > last);
     Some(Change::DeleteRows(0..=last))

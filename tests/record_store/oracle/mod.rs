@@ -16,7 +16,7 @@ use redb::Database;
 
 use self::life::{EVENTS, Event};
 use self::style::{State, Style};
-use super::commands::{self, Failure};
+use super::operator::{self, Failure, Operator};
 use super::stores::{RedbStore, Store};
 use super::tables::Contents;
 use crate::support::case::Case;
@@ -72,13 +72,13 @@ fn check_reads(
     Ok(())
 }
 
-fn live(style: &Style, way: Way, seed: u64) -> Result<(), Failure> {
+fn live(style: &Style, way: Way, seed: u64, operator: &mut Operator) -> Result<(), Failure> {
     let mut rng = Rng::with_seed(seed);
     let old_node = old_node(style);
-    let layout = commands::layout(&old_node.dir)?;
+    let layout = operator::layout(&old_node.dir)?;
     let (node, mut state) = match way {
         Way::Converted => {
-            commands::migrate(&old_node.dir)?;
+            operator.migrate(&old_node.dir)?;
             (old_node, style.start.clone())
         }
         Way::Joined => (Case::empty(), State::default()),
@@ -108,15 +108,17 @@ fn live(style: &Style, way: Way, seed: u64) -> Result<(), Failure> {
         drop(store);
     }
 
-    commands::roll_back(&node.dir)?;
+    operator.roll_back(&node.dir)?;
     let rolled_back = Contents::of(&node.path(style.file));
     if let Some(difference) = rolled_back.difference_from(&Contents::of(&twin_file)) {
         return Err(Failure::Wrong(difference));
     }
-    commands::verify(&node.dir)
+    operator.verify_like(&node.dir, &twin_node.dir);
+    Ok(())
 }
 
 /// Consecutive seeds end their lives with each event in turn.
+#[allow(clippy::print_stdout, reason = "the counts are the result of the test")]
 fn assert_all_lives_are_right(styles: Vec<Style>, way: Way, lives_per_style: u64) {
     let count = quick_or_ci(1, styles.len());
     let mut right = 0;
@@ -126,9 +128,10 @@ fn assert_all_lives_are_right(styles: Vec<Style>, way: Way, lives_per_style: u64
     for (number, style) in seeded_sample(count, (0..).zip(styles)) {
         for seed in number * lives_per_style..(number + 1) * lives_per_style {
             let describe = |what| format!("{}, seed {seed}: {what}", style.name);
-            match live(&style, way, seed) {
-                Ok(()) => right += 1,
-                Err(Failure::Asked(what)) => asked.push(describe(what)),
+            let mut operator = Operator::default();
+            match live(&style, way, seed, &mut operator) {
+                Ok(()) if operator.questions.is_empty() => right += 1,
+                Ok(()) => asked.push(describe(operator.questions.join("\n  "))),
                 Err(Failure::Refused(what)) => refused.push(describe(what)),
                 Err(Failure::Wrong(what)) => wrong.push(describe(what)),
             }
@@ -140,10 +143,7 @@ fn assert_all_lives_are_right(styles: Vec<Style>, way: Way, lives_per_style: u64
         refused.len(),
         wrong.len()
     );
-    #[allow(clippy::print_stdout, reason = "the counts are the result of the test")]
-    {
-        println!("{counts}");
-    }
+    println!("{counts}");
     let failures = [wrong, refused, asked].concat();
     assert!(failures.is_empty(), "{counts}\n{}", failures.join("\n"));
 }
