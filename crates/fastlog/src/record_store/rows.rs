@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::RecordError;
-use super::transaction::RowChange;
+use super::transaction::{RowChange, RowChanges};
 use crate::error::{Error, Refusal};
 use crate::format::{BATCH_BYTES_MAX, GroupNo, TooLarge};
 use crate::log::FastLog;
@@ -18,23 +18,27 @@ use raftlog_model::{Entry, IndexRange, LogId, LogIndex};
 pub(super) fn add_changes(
     log: &FastLog,
     group: GroupNo,
-    changes: Vec<RowChange>,
+    changes: RowChanges,
     batch: &mut Batch,
 ) -> Result<bool, RecordError> {
-    if changes.is_empty() {
+    let RowChanges { earlier, stored } = changes;
+    if earlier.is_empty() && stored.is_empty() {
         return Ok(false);
     }
     let old = log.bounds(group);
-    if let [RowChange::Store(entries)] = changes.as_slice()
-        && continues(old, entries)
-    {
-        batch.append(group, entries)?;
+    if old.is_none() && log.last_index(group).is_some() {
+        // A command that rewrites the log may leave it empty after a compaction.
+        batch.clear(group);
+    }
+    if earlier.is_empty() && continues(old, &stored) {
+        batch.append(group, &stored)?;
         return Ok(false);
     }
     let mut rows = Rows { log, group, old, stored: BTreeMap::new(), deleted: Vec::new() };
-    for change in changes {
+    for change in earlier {
         rows.apply(change);
     }
+    rows.apply(RowChange::Store(stored));
     let new = rows.bounds()?;
     rows.drop_unchanged()?;
     Ok(rows.add_operations(new, batch)?)
@@ -146,6 +150,10 @@ impl Rows<'_> {
         }
         let first_stored = self.stored.first_key_value().map(|(index, _)| *index);
         if let Some(tail) = first_stored.and_then(|first| IndexRange::new(first, new.last())) {
+            if old.last().next().is_none() {
+                // A log that ends at the highest index refuses every append.
+                batch.truncate(group, tail.first());
+            }
             batch.append(group, &self.into_entries(tail)?)?;
         } else if let Some(after) = new.last().next().filter(|after| *after <= old.last()) {
             batch.truncate(group, after);
