@@ -2,6 +2,9 @@
 //! `raftlog rollback`.
 
 mod cluster;
+mod conversion;
+mod maintenance;
+mod node;
 mod operator;
 mod oracle;
 mod stores;

@@ -163,6 +163,7 @@ pub fn lost_words(forgone: &Forgone) -> Vec<String> {
         .then(|| "possibly earlier entries (the two logs have no entry in common)".to_owned());
     let term = forgone.term.map(|term| format!("the vote of term {term}"));
     let state = forgone.state.then(|| "writes that only the node's state file has".to_owned());
+    let keys = forgone.keys.then(|| "the current values of the application's keys".to_owned());
     let unread = if forgone.is_node_damaged {
         "any later entries and votes (the node is damaged, so raftlog cannot list them)"
     } else if forgone.are_kept_damaged {
@@ -171,7 +172,8 @@ pub fn lost_words(forgone: &Forgone) -> Vec<String> {
         "possibly any of its writes (raftlog cannot confirm that they are in the other files)"
     };
     let unread = forgone.is_uncertain.then(|| unread.to_owned());
-    let of_node = entries.chain(more).chain(earlier).chain(term).chain(state).chain(unread);
+    let of_node =
+        entries.chain(more).chain(earlier).chain(term).chain(state).chain(keys).chain(unread);
     of_node.chain(other_files_words(&forgone.other_files)).collect()
 }
 

@@ -9,6 +9,7 @@ use crate::model::{EntryKind, Findings, LogState, Server, VoteView};
 use crate::store::embedded::EntryForm;
 use crate::store::raft_engine::is_peer;
 use crate::store::redb::described::RecordedLayout;
+use crate::store::redb::described::own_records::has_own_records;
 use crate::store::redb::other_tables::other_keys;
 use crate::store::redb::{has_known_terms, has_unknown_vote, was_read_without_terms};
 use crate::store::{Format, Store};
@@ -62,8 +63,9 @@ pub(crate) struct NotRead {
 impl NotRead {
     pub(crate) fn of(store: &dyn Store) -> NotRead {
         let state = store.groups().ok().and_then(|groups| store.state(groups.first()?).ok());
-        let is_bytes =
-            |it: &LogState| RecordedLayout::of(it).is_some() || was_read_without_terms(it);
+        let is_bytes = |it: &LogState| {
+            RecordedLayout::of(it).is_some() || has_own_records(it) || was_read_without_terms(it)
+        };
         let (unread, records) = (store.unread(), state.as_ref().is_some_and(is_bytes));
         let is_raw = state.as_ref().and_then(EntryForm::of).is_some_and(|form| !form.shows_kinds);
         NotRead {

@@ -115,7 +115,8 @@ impl RecordStore {
     /// gets an empty store. As with [`FastLog::on_disk_replacing`], a placeholder is at `old` afterwards.
     ///
     /// `redb_layout` is the text that `raftlog inspect --layout` prints for a redb file of the program.
-    /// It is stored in the log, and gives the rollback of a new node its tables.
+    /// It is stored in the log, and gives the rollback of a new node its tables. If it is empty, that
+    /// rollback needs `--redb-layout`.
     ///
     /// # Errors
     /// As [`FastLog::on_disk_replacing`]. `Unsupported` also for a log that neither this store has
@@ -143,7 +144,7 @@ impl RecordStore {
         redb_layout: &str,
         options: &Options,
     ) -> Result<RecordStore, RecordError> {
-        let layout = Some(redb_layout);
+        let layout = Some(redb_layout).filter(|text| !text.is_empty());
         let (log, group) =
             options.open_replacing(fs, clock, dir, old, layout, RecordsOf::Application)?;
         // The last run may have ended between a deletion and its purge.

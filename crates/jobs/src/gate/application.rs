@@ -71,17 +71,18 @@ pub(super) fn add_losses(
     forgone: &mut Forgone,
     observer: &mut dyn Observer,
 ) -> Result<(), StoreError> {
-    if !before.log.opened.description.is_of_application() {
-        return Ok(());
-    }
     let own = before.own_rows();
     let new = after.own_rows();
+    let has_own_records = own.involve_own_records(&new);
+    if !has_own_records && !before.log.opened.description.is_of_application() {
+        return Ok(());
+    }
     if forgone.stranger.is_none()
         && let Some(key) = own.differing_id(&new)?
     {
         forgone.stranger = Some(format!("its key {key} has another value than the node's"));
     }
-    if own.involve_own_records(&new) {
+    if has_own_records {
         // Any key may be the vote, if raftlog cannot read it.
         let is_vote_unknown = before.has_unknown_vote() || after.has_unknown_vote();
         if is_vote_unknown || have_same_ends(before.log, after.log) {
@@ -89,7 +90,7 @@ pub(super) fn add_losses(
             let path = own.file.as_deref().unwrap_or(before.log.store());
             let differ = with_progress(before.fs.as_ref(), path, observer, compare)?;
             forgone.is_uncertain |= differ && is_vote_unknown;
-            forgone.state |= differ && !is_vote_unknown;
+            forgone.keys |= differ;
         }
         return Ok(());
     }

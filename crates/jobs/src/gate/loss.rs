@@ -46,6 +46,8 @@ pub struct Forgone {
     pub term: Option<Term>,
     /// Whether the state file has writes that the new files lack.
     pub state: bool,
+    /// Whether a log with own records and the new files differ in a row that is no entry.
+    pub keys: bool,
     /// Whether the loss of further entries or of a later vote cannot be ruled out.
     pub is_uncertain: bool,
     /// Whether the node has an error now.
@@ -68,7 +70,7 @@ impl Forgone {
         let mut losses = Losses::NONE;
         losses.identity = self.stranger.is_some();
         losses.other_files = !self.other_files.is_empty();
-        losses.entries = self.is_uncertain || self.state || !self.entries.is_empty();
+        losses.entries = self.is_uncertain || self.state || self.keys || !self.entries.is_empty();
         losses.vote = self.is_uncertain || self.term.is_some();
         losses
     }
@@ -78,6 +80,7 @@ impl Forgone {
         let is_listed = |name: Option<&str>| groups.iter().any(|group| group.name() == name);
         !self.is_uncertain
             && !self.state
+            && !self.keys
             && !self.entries.is_empty()
             && self.entries.iter().all(|(name, _)| is_listed(name.as_deref()))
     }

@@ -98,6 +98,7 @@ impl Gate<'_> {
         let is_only_opened = is_node_intact
             && !has_other_logs
             && !judged.forgone.state
+            && !judged.forgone.keys
             && earlier.journal.position == Some(reached);
         // The source of a conversion had no errors, so any error in it is new. The source of a repair
         // had errors already.

@@ -90,8 +90,10 @@ pub(super) fn depart(
     let Some(file) = file else {
         let mut migrated = convert(task, target, None, observer);
         if let Some((outcome, why)) = outcome_of(&mut migrated).zip(departure.obstacle()) {
-            let note = format!("the other tables cannot stay with the log: {why}");
-            outcome.migration.plan.notes.push(note);
+            let losses = outcome.migration.plan.losses.iter_mut();
+            for loss in losses.filter(|loss| loss.name == LossName::OtherTables) {
+                loss.meaning = format!("{}. They cannot become keys: {why}", loss.meaning);
+            }
         }
         return migrated;
     };

@@ -209,6 +209,8 @@ pub(crate) struct Reader<'s> {
     confirmed_marks: Option<ConfirmedMarks>,
     /// Whether the log is only copied, so that it need not be one on which a node can run.
     is_for_copy: bool,
+    /// Whether the check of the store has a finding about a term that it cannot read, even a mere note.
+    is_term_reported: bool,
 }
 
 impl<'s> Reader<'s> {
@@ -263,6 +265,8 @@ impl<'s> Reader<'s> {
         }
         // If both checks report a damaged snapshot, the store's finding is kept, because it has the remedy.
         snapshots.findings.retain(|finding| !damage.is_reported(finding));
+        let is_term_reported =
+            checked.findings.iter().any(|finding| finding.code == Code::MISSING_TERM);
         // Information is a note, not damage, unless it was found while opening the store.
         let opening = store.opening_findings();
         let is_note =
@@ -286,6 +290,7 @@ impl<'s> Reader<'s> {
             ),
             confirmed_marks: None,
             is_for_copy,
+            is_term_reported,
             source,
             check_stats,
             damage,
@@ -347,8 +352,8 @@ impl<'s> Reader<'s> {
         let source = self.source;
         let store = source.store;
         let mut log = LogReader::new(state.is_none());
-        let is_term_reported =
-            self.damage.findings.iter().any(|finding| finding.code == Code::MISSING_TERM);
+        let is_term_reported = self.is_term_reported
+            || self.damage.findings.iter().any(|finding| finding.code == Code::MISSING_TERM);
         let has_lost_keys =
             !is_term_reported && state.as_ref().is_some_and(|state| self.has_lost_keys(state));
         let mut state = state.unwrap_or_default();
