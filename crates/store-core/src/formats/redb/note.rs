@@ -156,6 +156,12 @@ pub struct KeyNote {
     /// mark of raft-rs: whether a split has found the key, and nobody has declared it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub assumed: bool,
+    /// Whether a redb file has shown this key, so that no declaration replaces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shown: bool,
+    /// Another key that the application has declared since, if nothing tells whether a file has shown this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disputed_by: Option<NamedKey>,
 }
 
 /// The first and the last index of a log. After a purge of all entries, the first follows the last.
@@ -175,7 +181,7 @@ pub fn shows_commit(last: Option<u64>) -> bool {
 impl KeyNote {
     /// A key that the program is known to use.
     pub fn new(key: &[u8], option: bool) -> KeyNote {
-        KeyNote { name: String::from_utf8(key.to_vec()).ok(), option, assumed: false }
+        KeyNote { name: String::from_utf8(key.to_vec()).ok(), option, ..KeyNote::default() }
     }
 }
 
