@@ -19,6 +19,7 @@ use super::sample::{SampledGroup, sample_groups};
 use super::score::{Scored, Signs};
 use super::vote::{Context, Votes};
 use crate::api::StoreError;
+use crate::codec::LeaderIdForm::TermAndNode;
 use crate::codec::{Flavor, ValueCodec};
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::guesses::Guesses;
@@ -196,13 +197,18 @@ impl Trial<'_> {
         let family = by_entries.family(&self.entries);
         let fits_raft_rs = codecs.iter().any(|codec| matches!(codec, ValueCodec::Protobuf(_)));
         let trusts_codec = self.given.is_some() || self.entries.len() >= CODEC_ROWS_MIN;
+        let has_leader = by_entries.leader.is_some();
+        // In a few entries of openraft, the leader 1 looks like the tag of an `Option`.
+        let may_hide_leader = !has_leader
+            && !trusts_codec
+            && codecs.iter().any(|codec| matches!(codec, ValueCodec::Openraft(_, TermAndNode)));
         Context {
             codec: codecs.iter().copied().find(|codec| codec.is_of_openraft() && trusts_codec),
             family,
             bounds: self.first.ends.bounds,
             term_min: numbers.lowest_last_term(),
             term_near: numbers.highest_last_term(),
-            has_leader: self.has_entries().then_some(by_entries.leader.is_some()),
+            has_leader: (self.has_entries() && !may_hide_leader).then_some(has_leader),
             has_own_messages: family == Some(Family::Protobuf) && !fits_raft_rs,
             is_of_raft_rs: fits_raft_rs
                 || self.record_rows().any(|row| Words::of(row.name.as_bytes()).names_conf_state()),
