@@ -55,7 +55,8 @@ impl<A: Adapter> Builder<A> {
 
     /// Lets the import write everything that is not the log, such as the state machine's tables and
     /// `last_applied`, into a new redb file at `path`. Without this, the import refuses a file that
-    /// holds such data. Open the log before the state machine.
+    /// has another table, or a key of the state machine; any other key, such as a version, stays with
+    /// the log. Open the log before the state machine.
     ///
     /// With `import_from`, the whole old store moves to `path`, which must be in the same directory.
     ///
@@ -75,7 +76,8 @@ impl<A: Adapter> Builder<A> {
 
     /// Like [`Builder::redb_schema`], for tables of your own: `logs` maps `u64` to `&[u8]`, and
     /// `records` maps `&str` to `&[u8]`. In both names, `{}` stands for the group. The import needs
-    /// them too, if raftlog cannot read your codec.
+    /// them too, if raftlog cannot read your codec. They replace the tables that an earlier start has
+    /// declared, but never those of a redb file that was converted.
     pub fn redb_tables(mut self, logs: &str, records: &str) -> Builder<A> {
         self.settings.tables.logs = Some(logs.to_owned());
         self.settings.tables.records = Some(records.to_owned());
@@ -99,10 +101,13 @@ impl<A: Adapter> Builder<A> {
         self
     }
 
-    /// Gives the program's name for a key, such as `vote` or `last_purged`. Every node needs this for
+    /// Gives the name that a key has in the source of the program's redb store. Every node needs this for
     /// each of its keys, because a rollback never guesses a name. A new node has no redb log that
     /// could show the names, and a redb log that was never purged lacks the key of the last purged
     /// entry. The name must identify its record; for any other name, see [`Builder::redb_key_of`].
+    ///
+    /// It replaces the key that an earlier start has declared for that record, but never one that a redb
+    /// file has shown, or that an answer has recorded.
     pub fn redb_key(self, name: &str) -> Builder<A> {
         self.with_key(record_in(name), name, false)
     }

@@ -22,7 +22,7 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Strategy};
 use raftlog_fastlog::{Batch, FastLog, Memory, Options, Refusal, Ticket};
 use raftlog_model::{GroupId, LogState};
-use raftlog_store_core::formats::embedded::{NodeRecord, Siblings};
+use raftlog_store_core::formats::embedded::{GroupLayout, NodeRecord, Siblings};
 use raftlog_vfs::{Fs, Vfs};
 
 pub use adapter::Adapter;
@@ -189,11 +189,34 @@ impl Log {
         // The lock of `open_groups` orders the uses of this flag.
         let is_first_group = !self.has_written_record.load(Ordering::Relaxed);
         if is_first_group && let Some(record) = self.node_record.get() {
+            self.redeclare_other_groups(&group.id)?;
             node_record::write(self.engine(), record, self.settings().imported_groups.is_some())?;
             self.has_written_record.store(true, Ordering::Relaxed);
         }
         open_groups.insert(group.records.number, group);
         Ok(())
+    }
+
+    /// Gives the declarations of this start to the groups that have those of an earlier one, apart from the
+    /// `first` that the application has opened.
+    fn redeclare_other_groups(&self, first: &GroupId) -> Result<(), Error> {
+        if !self.settings().describes_redb_store() {
+            return Ok(());
+        }
+        let mut last_write = None;
+        for (id, number, state) in node_record::groups_of(self.engine()) {
+            let has_run =
+                GroupLayout::of(&state).is_some_and(|layout| layout.is_opaque().is_some());
+            if id == *first || !has_run {
+                continue;
+            }
+            // A group that fails here reports that when it is opened, and must not stop the others.
+            let Ok(changes) = open_group::redeclare(self, &id, number) else { continue };
+            if !changes.is_empty() {
+                last_write = Some(self.engine().submit_held(changes)?);
+            }
+        }
+        last_write.map_or(Ok(()), |write| self.shared.await_repeatable(write))
     }
 
     /// Removes a group, and lets a thread of the log free its space once the removal is written.

@@ -5,6 +5,7 @@
 //! FastLog's own fields repeat the numbers, here term 3 and node 1 in the HardState, because the engine and
 //! the raftlog tool do not have the program's types.
 
+pub(crate) mod declarations;
 pub(crate) mod guessed_codec;
 pub(crate) mod keys;
 pub(crate) mod lost;

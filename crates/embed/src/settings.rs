@@ -121,6 +121,11 @@ impl Settings {
         }
     }
 
+    /// Whether the application says anything about its redb store.
+    pub(crate) fn describes_redb_store(&self) -> bool {
+        self.tables != RedbTables::default() || !self.keys.is_empty() || self.redb_layout.is_some()
+    }
+
     /// The state of a new group, which has only a schema name and a note. Fails if the settings
     /// cannot work.
     pub(crate) fn new_group(&self) -> Result<LogState, Error> {

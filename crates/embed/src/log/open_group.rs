@@ -12,6 +12,7 @@ use std::path::Path;
 
 use crate::error::Error;
 use crate::log::Log;
+use crate::records::declarations::Declarations;
 use crate::records::{RecordKeys, Records, guessed_codec};
 use crate::settings::Settings;
 use raftlog_fastlog::format::GroupNo;
@@ -43,6 +44,14 @@ pub(super) fn check(log: &Log, id: &GroupId, number: GroupNo) -> Result<Checked,
     Ok(Checked { records, state: group.state, changes })
 }
 
+/// The changes that give a group the declarations of this start, although the application has not opened it. A
+/// rollback writes every group.
+pub(super) fn redeclare(log: &Log, id: &GroupId, number: GroupNo) -> Result<Batch, Error> {
+    let mut group = Opening::read_stored_state(log, number)?;
+    group.find_record_keys()?;
+    group.changes(id)
+}
+
 /// A group while it is being opened.
 struct Opening<'l> {
     settings: &'l Settings,
@@ -60,6 +69,8 @@ struct Opening<'l> {
     is_converted_by_layout: bool,
     /// Whether a conversion may have left one of the program's records behind.
     may_lack_records: bool,
+    /// Whether this start declares other tables than an earlier one.
+    has_other_tables: bool,
 }
 
 impl<'l> Opening<'l> {
@@ -109,6 +120,7 @@ impl<'l> Opening<'l> {
             state,
             is_converted_by_layout,
             may_lack_records,
+            has_other_tables: false,
         })
     }
 
@@ -151,7 +163,7 @@ impl<'l> Opening<'l> {
 
     /// The last step: the differences between the stored state and the new one, as one batch.
     fn changes(&mut self, id: &GroupId) -> Result<Batch, Error> {
-        self.add_new_layout_file();
+        self.replace_layout_file();
         let Opening { stored, state, number, .. } = &*self;
         let mut batch = Batch::new();
         if self.is_new || state.schema != stored.schema || state.note != stored.note {
@@ -173,16 +185,27 @@ impl<'l> Opening<'l> {
         Ok(batch)
     }
 
-    /// Records the layout file that the program has given for its rollback, unless the log has the same one.
-    fn add_new_layout_file(&mut self) {
-        let Some(text) = &self.settings.redb_layout else { return };
-        let layout_file = StableValue::bytes(text.as_bytes());
-        if self.stored_layout_file.as_ref() != Some(&layout_file) {
-            self.state.stable.insert(REDB_LAYOUT_KEY.to_vec(), layout_file);
-        }
+    /// Records the layout file that the program has given for its rollback. An earlier one stays, unless this
+    /// start declares other tables.
+    fn replace_layout_file(&mut self) {
+        let key = REDB_LAYOUT_KEY.to_vec();
+        let stored = self.stored_layout_file.take();
+        let layout_file = match &self.settings.redb_layout {
+            Some(text) => Some(StableValue::bytes(text.as_bytes())),
+            None if self.has_other_tables => None,
+            None => stored.clone(),
+        };
+        self.stored.stable.extend(stored.map(|text| (key.clone(), text)));
+        self.state.stable.extend(layout_file.map(|text| (key, text)));
     }
 
     fn find_record_keys(&mut self) -> Result<RecordKeys, Error> {
+        let has_run = self.layout()?.is_opaque().is_some();
+        if has_run && self.settings.describes_redb_store() {
+            let declarations = Declarations::new(self.settings, self.engine);
+            self.has_other_tables = declarations.replace_tables(&mut self.state);
+            declarations.replace_keys(&mut self.state)?;
+        }
         let mut keys = Vec::new();
         for record in self.settings.program.records() {
             let key = self.settings.find_key(self.path(), &mut self.state, record)?;

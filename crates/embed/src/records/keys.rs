@@ -4,7 +4,8 @@
 //! There are three sources for the name of a key, in this order of precedence:
 //!
 //! 1. The old redb file has shown it. Such a key never moves, and another declaration is refused.
-//! 2. The program gives it, with `redb_key` or through the published store of `redb_schema`.
+//! 2. The program gives it, with `redb_key` or through the published store of `redb_schema`. `declarations`
+//!    replaces a key that an earlier start has given.
 //! 3. The documented name is used, and is noted as *assumed*.
 
 use std::path::Path;
@@ -36,7 +37,7 @@ pub(crate) fn record_in(name: &str) -> Option<Record> {
 }
 
 /// The key of one record.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Key {
     pub(crate) name: Vec<u8>,
     pub(crate) is_option: bool,
@@ -66,7 +67,8 @@ impl Settings {
         if is_seen {
             self.refuse_other_key(path, &layout, state, record)?;
         }
-        let may_move = !is_seen && (!has_value || noted.is_none_or(|key| key.assumed));
+        let is_shown = is_seen || layout.has_shown(state, record);
+        let may_move = !is_shown && (!has_value || noted.is_none_or(|key| key.assumed));
 
         let mut key = self.stored_key(path, &layout, state, record, given.as_ref())?;
         if may_move && let Some(given) = given {
@@ -75,6 +77,8 @@ impl Settings {
 
         let mut note = KeyNote::new(&key.name, key.is_option);
         note.assumed = !is_certain;
+        note.shown = is_seen || noted.is_some_and(|key| key.shown);
+        note.disputed_by = noted.and_then(|key| key.disputed_by.clone());
         state.note = GroupLayout::note_with_key(&state.note, record, note);
         Ok(key)
     }
@@ -118,8 +122,24 @@ impl Settings {
         Err(Error::refused(path, what))
     }
 
+    /// The key that the program gives for `record`, unless a recorded answer overrules it.
+    pub(super) fn given_key(
+        &self,
+        layout: &GroupLayout,
+        state: &LogState,
+        record: Record,
+    ) -> Option<Key> {
+        let key = self.key_of_program(layout, state, record)?;
+        if GroupLayout::is_answered_otherwise(state, record, &key.name) { None } else { Some(key) }
+    }
+
     /// The key that the program has declared for `record`, or else the key of its published store.
-    fn given_key(&self, layout: &GroupLayout, state: &LogState, record: Record) -> Option<Key> {
+    fn key_of_program(
+        &self,
+        layout: &GroupLayout,
+        state: &LogState,
+        record: Record,
+    ) -> Option<Key> {
         if let Some(declared) = self.declared(record) {
             let name = layout.find_key(state, &declared.name);
             return Some(Key { name, is_option: declared.is_option });
@@ -241,8 +261,11 @@ impl Settings {
         }
         let Some(declared) = self.declared(Record::Purged) else { return };
         let in_table = GroupLayout::of(state).map(|layout| layout.find_key(state, &declared.name));
-        let key = KeyNote::new(in_table.as_deref().unwrap_or(declared.name.as_bytes()), false);
-        state.note = GroupLayout::note_with_key(&state.note, Record::Purged, key);
+        let name = in_table.as_deref().unwrap_or(declared.name.as_bytes());
+        if !GroupLayout::is_answered_otherwise(state, Record::Purged, name) {
+            let key = KeyNote::new(name, false);
+            state.note = GroupLayout::note_with_key(&state.note, Record::Purged, key);
+        }
     }
 
     pub(crate) fn has_declared(&self, record: Record) -> bool {

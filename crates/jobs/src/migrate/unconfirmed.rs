@@ -12,7 +12,7 @@ use crate::migrate::{Options, Source, rollback};
 use crate::model::{GroupId, IndexRange, LogIndex, LogState};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{GroupLayout, Instructions, RedbPlace};
-use crate::store::open::app_files::AppFiles;
+use crate::store::open::app_files::{AppFiles, lacks_log};
 use crate::store::redb::RedbStore;
 use crate::store::{LogSource, RedbSchema, StoreError};
 use crate::vfs::{FileKind, Fs};
@@ -66,6 +66,7 @@ pub(super) fn unconfirmed(
         if GroupLayout::of(&own).is_some_and(|layout| layout.codec() == ValueCodec::RaftLog) {
             continue;
         }
+        refuse_disputed_keys(source, &own, instructions)?;
         let places = RedbPlace::all_of(&new);
         let mut examples = RedbPlace::seen(&own, &places);
         if examples.is_empty()
@@ -128,10 +129,35 @@ pub(super) fn other_encoding(
     Some(format!("has entry {last} in another encoding than the FastLog"))
 }
 
-/// The redb file that the application's own code has imported, if raftlog can read it.
+/// The redb file that the application's own code has imported, if raftlog can read a log in it.
 pub(super) fn imported_store(fs: &dyn Fs, node: &AppFiles) -> Option<RedbStore> {
     let path = node.state.as_ref().and_then(|state| state.path.clone()).or(node.base.clone())?;
-    redb_log_at(fs, path)
+    redb_log_at(fs, path).filter(|store| !lacks_log(store))
+}
+
+/// Refuses to choose between a key that an earlier release has stored, and another that the application has
+/// declared since.
+fn refuse_disputed_keys(
+    source: Source<'_>,
+    state: &LogState,
+    instructions: &Instructions,
+) -> Result<(), StoreError> {
+    let disputed = GroupLayout::disputed_keys(state, &instructions.keys);
+    if disputed.is_empty() || instructions.layout.is_some() {
+        return Ok(());
+    }
+    let choice = |(stored, declared)| format!("--redb-key {declared} or --redb-key {stored}");
+    let choices = Vec::from_iter(disputed.into_iter().map(choice));
+    Err(StoreError::Refused {
+        path: source.path.to_owned(),
+        what: "the application now declares another redb key than the FastLog has, and the release that \
+            converted this log has not recorded which keys the redb file had"
+            .to_owned(),
+        next_step: format!(
+            "look up the key in the source of the application's redb store, and add {}",
+            choices.join("; and ")
+        ),
+    })
 }
 
 /// The log in the store at `path`, if raftlog can read it.
@@ -143,7 +169,7 @@ pub(super) fn redb_log_at(fs: &dyn Fs, path: PathBuf) -> Option<RedbStore> {
 }
 
 /// Describes an example that the rollback would write in another place or another form.
-fn contradiction(written: &[RedbPlace], examples: &[RedbPlace]) -> Option<String> {
+pub(super) fn contradiction(written: &[RedbPlace], examples: &[RedbPlace]) -> Option<String> {
     examples.iter().find_map(|example| {
         let place = Unconfirmed::at(example);
         let Some(same) = written.iter().find(|new| Unconfirmed::at(new) == place) else {

@@ -37,7 +37,7 @@ pub use own_rows::OwnRows;
 pub use pages::check_redb_pages;
 pub use state::{
     SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb, is_sqlite,
-    kind_of_store, purged_up_to, states_of, why_outdated,
+    kind_of_store, lacks_log, purged_up_to, states_of, why_outdated,
 };
 pub use succession::{
     Succession, continues_history, has_gained_entries, has_lost_records, has_moved_on,

@@ -213,6 +213,16 @@ pub fn states_of(log: &dyn Store) -> Vec<(GroupId, LogState)> {
     log.groups().unwrap_or_default().into_iter().filter_map(with_state).collect()
 }
 
+/// Whether `store` is known to have no entry, no vote and no purge mark. An application may create the tables of
+/// its log in any file that it opens, so these tables show no log.
+pub fn lacks_log(store: &dyn Store) -> bool {
+    let is_unused = |state: LogState| {
+        state.bounds.is_none() && state.hard.term.is_none() && state.compacted.is_none()
+    };
+    let Ok(groups) = store.groups() else { return false };
+    groups.iter().all(|group| store.state(group).is_ok_and(is_unused))
+}
+
 /// Why the redb file at `path` cannot be the current state machine of these `groups`, if it is known to be
 /// too old. A snapshot in the log makes no difference, because it may only refer to the state machine.
 pub fn why_outdated(fs: &dyn Fs, path: &Path, groups: &[(GroupId, LogState)]) -> Option<String> {

@@ -253,6 +253,64 @@ impl GroupLayout {
         Ok((schema.name().to_owned(), note.write()))
     }
 
+    /// The `state` of a group with the `declared` tables and file format in place of an earlier declaration. `None`
+    /// if that changes nothing, or if a redb file has shown the tables.
+    #[doc(hidden)]
+    pub fn with_declared_tables(state: &LogState, declared: &RedbTables) -> Option<LogState> {
+        let old = GroupLayout::of(state)?;
+        let mut note = RedbNote::read(&state.note);
+        if note.has_examples() || note.described.is_some() {
+            return None;
+        }
+        let mut changed = state.clone();
+        let mut schema = old.schema;
+        if declared.schema.is_some() || declared.logs.is_some() {
+            let (name, described) = GroupLayout::describe(old.codec(), declared).ok()?;
+            schema = schemas::named(&name)?;
+            note.layout = RedbNote::read(&described).layout;
+            note.tables_unknown = false;
+            if GroupLayout::own_codec(state).is_none() {
+                changed.schema = Some(name);
+            }
+        }
+        if let Some(format) = declared.format {
+            note = note.with_format(schema, format);
+        }
+        changed.note = note.write();
+        let new = GroupLayout::new(schema, &changed.note);
+        if new.tables != old.tables {
+            old.move_keys_into(&new, &mut changed);
+        }
+        (changed != *state).then_some(changed)
+    }
+
+    /// Whether two states of a group record the same tables, or both none.
+    #[doc(hidden)]
+    pub fn have_same_tables(one: &LogState, other: &LogState) -> bool {
+        let tables = |state: &LogState| {
+            let is_known = !RedbNote::read(&state.note).tables_unknown;
+            GroupLayout::of(state).filter(|_| is_known).map(|layout| layout.tables)
+        };
+        tables(one) == tables(other)
+    }
+
+    /// Gives each noted record the stable key that its row has in the tables of `new`. Such a key may begin with
+    /// the label of its table.
+    fn move_keys_into(&self, new: &GroupLayout, state: &mut LogState) {
+        for record in Record::ALL {
+            let Some(noted) = self.key_note(record) else { continue };
+            let old_key = self.key(state, record);
+            let row = self.tables.confs.iter().find_map(|table| table.row_key(&old_key));
+            let row = row.filter(|row| !row.is_empty()).unwrap_or(&old_key);
+            let new_key = new.key_named(&String::from_utf8_lossy(row));
+            if let Some(value) = state.stable.remove(&old_key) {
+                state.stable.insert(new_key.clone(), value);
+            }
+            let moved = KeyNote { name: String::from_utf8(new_key).ok(), ..noted.clone() };
+            state.note = GroupLayout::note_with_key(&state.note, record, moved);
+        }
+    }
+
     /// The record that `key` holds. If the group's note gives a key to a record, the usual spellings no
     /// longer stand for that record.
     pub(super) fn record_of(&self, key: &[u8]) -> Option<Record> {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::formats::embedded::{GroupLayout, Record};
+use crate::formats::embedded::{GroupLayout, KeyRole, NamedKey, Record};
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::layout::{KeyForm, ValueForm};
 use crate::formats::redb::note::RedbNote;
@@ -94,6 +94,11 @@ impl RedbPlace {
         pattern.filter(|_| !table.contains("{}"))
     }
 
+    /// Whether the group with this `state` records which places a redb file has shown.
+    pub fn are_recorded(state: &LogState) -> bool {
+        !RedbNote::read(&state.note).seen.is_empty()
+    }
+
     /// The places that a group in FastLog had at its conversion, which is now to be `written`.
     pub fn seen(state: &LogState, written: &[RedbPlace]) -> Vec<RedbPlace> {
         let RedbNote { seen, left_with, .. } = RedbNote::read(&state.note);
@@ -101,6 +106,50 @@ impl RedbPlace {
         // Earlier releases recorded only the ends of the log.
         let marks = [Record::Purged, Record::Snapshot].map(Record::role);
         written.iter().filter(|it| first > 1 || !marks.contains(&&*it.role)).cloned().collect()
+    }
+}
+
+#[doc(hidden)]
+impl GroupLayout {
+    /// Whether a conversion has read the group with this `state` from a redb file.
+    pub fn has_left_redb(state: &LogState) -> bool {
+        RedbNote::read(&state.note).left_with.is_some()
+    }
+
+    /// Whether the noted key of `record` is the one that a redb file has shown.
+    pub fn has_shown(&self, state: &LogState, record: Record) -> bool {
+        let Some(noted) = self.key_note(record).filter(|key| !key.assumed) else { return false };
+        let is_seen = |place: &RedbPlace| place.role == record.role();
+        noted.shown || RedbNote::read(&state.note).seen.iter().any(is_seen)
+    }
+
+    /// Whether a recorded answer gives `record` another key than `name`, or none.
+    pub fn is_answered_otherwise(state: &LogState, record: Record, name: &[u8]) -> bool {
+        let name = String::from_utf8_lossy(name);
+        let mut answers = RedbNote::read(&state.note).answers.into_iter();
+        let Some(answer) = answers.find(|answer| answer.has_role(record.role())) else {
+            return false;
+        };
+        // An answer has the form `ROLE=KEY` or `ROLE=TABLE/KEY`.
+        let answer = answer.to_string();
+        !answer.strip_suffix(&*name).is_some_and(|before| before.ends_with(['=', '/']))
+    }
+
+    /// Each key of the group that the application has disputed, and that none of the recorded or `given`
+    /// answers settles: the key as it is stored, and as the application now declares it.
+    pub fn disputed_keys(state: &LogState, given: &[NamedKey]) -> Vec<(NamedKey, NamedKey)> {
+        let note = RedbNote::read(&state.note);
+        let mut disputed = Vec::new();
+        for record in Record::ALL {
+            let Some(noted) = note.keys.get(record.role()) else { continue };
+            let Some((name, declared)) = noted.name.as_ref().zip(noted.disputed_by.clone()) else {
+                continue;
+            };
+            if !note.answers.iter().chain(given).any(|answer| answer.has_role(record.role())) {
+                disputed.push((NamedKey::new(KeyRole::Record(record), name), declared));
+            }
+        }
+        disputed
     }
 }
 

@@ -19,7 +19,7 @@ pub struct Siblings {
     /// The layout and the note of one group that records the tables.
     layout: GroupLayout,
     note: RedbNote,
-    /// The key of each record that some group has shown, by its role.
+    /// The key of each record that some group has shown or declared, by its role.
     keys: BTreeMap<&'static str, KeyNote>,
     has_shown_commit: bool,
 }
@@ -74,9 +74,13 @@ impl Siblings {
             });
             siblings.has_shown_commit |= has_shown_commit;
             for record in Record::ALL {
-                if let Some(key) = shown_key(&layout, &state, record)
-                    && (takes_precedence || !siblings.keys.contains_key(record.role()))
-                {
+                let Some(key) = known_key(&layout, &state, record) else { continue };
+                let is_better = match siblings.keys.get(record.role()) {
+                    Some(known) if known.shown != key.shown => key.shown,
+                    Some(_) => takes_precedence,
+                    None => true,
+                };
+                if is_better {
                     siblings.keys.insert(record.role(), key);
                 }
             }
@@ -102,9 +106,12 @@ impl Siblings {
         state.note = note.write();
         let Some(new) = GroupLayout::of(state) else { return };
         for record in Record::ALL {
-            let Some(own) = old.key_note(record).filter(|own| is_new || own.assumed) else {
+            let Some(own) = old.key_note(record) else { continue };
+            let is_shown = self.keys.get(record.role()).is_some_and(|key| key.shown);
+            let is_overruled = is_shown && !old.has_shown(state, record);
+            if !is_new && !own.assumed && !is_overruled {
                 continue;
-            };
+            }
             let key = match (self.keys.get(record.role()), &own.name) {
                 (Some(shown), _) => shown.clone(),
                 // The keys of a table may begin with its label.
@@ -165,9 +172,13 @@ fn is_model(layout: &GroupLayout, note: &RedbNote) -> bool {
 }
 
 /// The key of `record`, unless it is only assumed.
-fn shown_key(layout: &GroupLayout, state: &LogState, record: Record) -> Option<KeyNote> {
+fn known_key(layout: &GroupLayout, state: &LogState, record: Record) -> Option<KeyNote> {
     if let Some(key) = layout.key_note(record) {
-        return Some(key.clone()).filter(|key| !key.assumed && key.name.is_some());
+        // The purge mark of raft-rs is known only by its name, which proves nothing.
+        let is_only_named = record == Record::Purged && layout.is_protobuf();
+        let shown = !is_only_named && layout.has_shown(state, record);
+        let key = KeyNote { shown, ..key.clone() };
+        return Some(key).filter(|key| !key.assumed && key.name.is_some());
     }
     // raft-rs defines no purge mark, so the name alone does not show one.
     if record == Record::Purged && layout.is_protobuf() {
@@ -175,7 +186,10 @@ fn shown_key(layout: &GroupLayout, state: &LogState, record: Record) -> Option<K
     }
     let key = layout.key(state, record);
     let is_option = layout.wraps(state, record).unwrap_or_default();
-    state.stable.contains_key(&key).then(|| KeyNote::new(&key, is_option))
+    state
+        .stable
+        .contains_key(&key)
+        .then(|| KeyNote { shown: true, ..KeyNote::new(&key, is_option) })
 }
 
 /// Moves the value of `record`, if it has one, to the key `to`. `None` if it cannot get the form of that key.

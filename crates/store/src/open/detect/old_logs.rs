@@ -6,8 +6,8 @@
 //! Then, for each FastLog, by what it records of its node:
 //!
 //! 2. The store of the state machine, which may still hold the log as it was at the import.
-//! 3. If a placeholder identifies the FastLog: the other redb files with that abandoned log, and the
-//!    other conversions of the same redb log.
+//! 3. If a placeholder identifies the FastLog: the other redb files with that abandoned log, those
+//!    with data beside empty tables for a log, and the other conversions of the same redb log.
 //! 4. The files that are named like copies of the state machine's store.
 //! 5. The FastLog itself, if it is a copy that lies below the directory of its original. Otherwise, if
 //!    the only other log is the redb log that it came from, it is noted as a conversion.
@@ -23,10 +23,11 @@ use super::choose::Chosen;
 use super::moved::{Identified, follow_placeholders};
 use super::redb_files::{Unrelated, is_copy_beside};
 use super::walk::{Candidate, DirectoryContents};
-use crate::api::{Format, RedbSchema, leftover};
+use crate::api::{Format, RedbSchema, Store, leftover};
+use crate::formats::redb::RedbStore;
 use crate::io::paths::{is_same_place, resolved};
 use crate::open::app_files::{
-    AppFiles, app_files_at, is_damaged_redb, usual_fastlog, with_abandoned_log,
+    AppFiles, app_files_at, is_damaged_redb, lacks_log, usual_fastlog, with_abandoned_log,
 };
 use crate::open::only;
 use crate::servers::{Recognised, original_of};
@@ -191,6 +192,19 @@ impl Node<'_> {
         Some(only(beside)?.path.clone())
     }
 
+    /// Whether `store` is a redb file beside the placeholder that has rows, but none of a log.
+    fn has_only_other_data(&self, store: &Candidate) -> bool {
+        let is_beside = self.placeholder.is_some_and(|path| path.parent() == store.path.parent());
+        if store.format != Format::Redb || !is_beside {
+            return false;
+        }
+        let Ok(file) = RedbStore::open(self.shared.as_ref(), &store.path, self.schema, None) else {
+            return false;
+        };
+        let has_other_rows = file.other_contents().iter().any(|(_, rows)| *rows > 0);
+        (has_other_rows || file.holds_something()) && lacks_log(&file)
+    }
+
     /// Applies rule 3. Any log that remains belongs to another shard or node.
     fn take_predecessors(
         &self,
@@ -209,6 +223,7 @@ impl Node<'_> {
         let redb_files = redb_files.map(|store| store.path.clone()).collect();
         let abandoned = with_abandoned_log(shared, files, redb_files, self.schema);
         old.in_state.extend(candidates.extract_if(.., |store| abandoned.contains(&store.path)));
+        old.split_off.extend(candidates.extract_if(.., |store| self.has_only_other_data(store)));
 
         old.copies.extend(candidates.extract_if(.., |store| {
             let has_placeholder = Identified::find(fs, self.identified, &store.path).is_some();
