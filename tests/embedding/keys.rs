@@ -93,6 +93,8 @@ fn a_name_that_the_program_gives_later_replaces_the_assumed_one() {
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_vote_under_any_key_is_found_once_it_is_named_and_is_never_split_off() {
+    // No state machine follows the log in this test.
+    let accepted = ["--allow-loss", "stale-state-machine"];
     for (table, key, entries) in [
         ("raft_meta", "raft_vote", 0),
         ("raft_meta", "x", 1),
@@ -122,7 +124,7 @@ fn a_vote_under_any_key_is_found_once_it_is_named_and_is_never_split_off() {
             assert_eq!(block_on(store.read_vote()).unwrap(), Some(Vote::new_committed(7, 2)));
             lead(&mut store, 1, 10);
             drop(store);
-            let back = [&BACK[..], &WITH_STATE, &LATER_KEYS].concat();
+            let back = [&BACK[..], &WITH_STATE, &LATER_KEYS, &accepted].concat();
             let (code, out, errors) = raftlog_in(copy.path(), &back);
             assert_eq!(code, 0, "{out}{errors}");
             let vote = Json::encode(&Vote::<u64>::new_committed(8, 1)).ok();
@@ -141,7 +143,7 @@ fn a_vote_under_any_key_is_found_once_it_is_named_and_is_never_split_off() {
         drop(store);
         if table == "raft_meta" {
             let (code, out, errors) =
-                raftlog_in(dir, &[&BACK[..], &WITH_STATE, &LATER_KEYS].concat());
+                raftlog_in(dir, &[&BACK[..], &WITH_STATE, &LATER_KEYS, &accepted].concat());
             assert_eq!(code, 0, "{out}{errors}");
             assert_eq!(
                 key_in(&dir.join("log.redb"), key),

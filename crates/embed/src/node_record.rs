@@ -42,6 +42,7 @@ pub(crate) fn for_import(settings: &Settings, old: &Path, has_state: bool) -> No
     let mut record = NodeRecord::new(fs, &settings.path, Some(old), state);
     record.is_state_declared = state.is_some();
     record.has_placeholder = true;
+    record.is_imported_whole = !settings.has_own_store;
     if has_state {
         record.state_kind = kind_of_store(fs, old);
     }
@@ -81,10 +82,12 @@ pub(crate) fn for_start(
         record.is_state_retired = was_ever_declared && !record.is_state_declared;
         record.is_converted = earlier.is_converted;
         record.needs_base = earlier.needs_base;
+        record.is_imported_whole = earlier.is_imported_whole;
     }
     // If no state machine continues with the old store, its other tables and keys exist only in the
     // store that the import has kept, and a rollback needs that store.
-    if settings.has_own_store && !record.needs_base && state.is_none() {
+    if settings.has_own_store && !record.needs_base && !record.is_imported_whole && state.is_none()
+    {
         record.needs_base =
             files.base.as_ref().and_then(|base| has_other_data(fs, base)) == Some(true);
     }

@@ -11,8 +11,13 @@ use crate::import::pages::refuse_damaged_redb;
 use crate::log::Log;
 use crate::node_record;
 use crate::settings::Settings;
+use raftlog_store_core::api::{LogSource, RedbSchema};
+use raftlog_store_core::app_files::purged_up_to;
 use raftlog_store_core::formats::embedded::GroupLayout;
-use raftlog_store_core::formats::redb::other_tables::{Seed, Whereabouts, whereabouts};
+use raftlog_store_core::formats::redb::RedbStore;
+use raftlog_store_core::formats::redb::other_tables::{
+    Seed, StateKeys, Whereabouts, purged_on_redb, whereabouts,
+};
 use raftlog_store_core::io::shell::with_suffix;
 use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::FileKind;
@@ -101,6 +106,39 @@ impl Base {
             Base::New
         };
         Ok(base)
+    }
+
+    /// Refuses the `exported` store if it has a state machine from this base in its keys, which the log no longer
+    /// continues. The old application would start on it, and skip entries whose effects are gone.
+    pub(super) fn refuse_outdated_keys(&self, exported: &Path, log: &Log) -> Result<(), Error> {
+        let fs = log.settings().fs.as_ref();
+        let read = |path: &Path| RedbStore::open(fs, path, &RedbSchema::default(), None).ok();
+        let imported = match self {
+            Base::Imported(path) => read(path),
+            Base::Keys(_) => None,
+            _ => return Ok(()),
+        };
+        let Some(store) = read(exported) else { return Ok(()) };
+        for (id, _, own) in node_record::groups_of(log.engine()) {
+            let Some((purged, state)) = purged_up_to(&own).zip(store.state(&id).ok()) else {
+                continue;
+            };
+            let Some(keys) = StateKeys::of(&state) else { continue };
+            let old = imported.as_ref().and_then(|imported| imported.state(&id).ok());
+            let old_purged = old.as_ref().and_then(purged_up_to).unwrap_or(purged_on_redb(&own));
+            let old_values = &old.as_ref().unwrap_or(&own).stable;
+            let was_on_redb = |value: &[u8]| old_values.values().any(|old| *old.bytes == *value);
+            if keys.is_outdated(purged, old_purged, was_on_redb) {
+                let what = format!(
+                    "the state machine in {} has not followed the log, which is purged up to {purged}. \
+                     The node's log is still the FastLog. Pass the store that has the current state to \
+                     `other_tables_to`, and export again",
+                    keys.words()
+                );
+                return Err(Error::refused(&log.settings().path, what));
+            }
+        }
+        Ok(())
     }
 
     /// Says what the store at `old` may lack after an export of `log` from this base.

@@ -21,7 +21,7 @@ use raftlog_store_core::formats::embedded::{
 };
 use raftlog_store_core::formats::fastlog::{FastLogSink, FastLogStore};
 use raftlog_store_core::formats::redb::described::RecordedLayout;
-use raftlog_store_core::formats::redb::other_tables::{self, LogView, MarkKey, Split};
+use raftlog_store_core::formats::redb::other_tables::{self, LogView, MarkKey, Split, StateKeys};
 use raftlog_store_core::target::LogSink;
 use raftlog_store_core::target::Target;
 use raftlog_vfs::FileKind;
@@ -90,6 +90,12 @@ impl<'s> Source<'s> {
             self.groups.get(id).map_or(state, |group| group.source_state().clone())
         };
         Ok(LogView::new(self.store.as_ref(), state_with_keys)?)
+    }
+
+    /// Whether the file has another table, or a key that the application must go on writing.
+    pub(super) fn has_state_machine(&self) -> bool {
+        let has_state_keys = |group: &OldGroup| StateKeys::of(group.source_state()).is_some();
+        !self.store.other_contents().is_empty() || self.groups.values().any(has_state_keys)
     }
 
     /// The names of the tables and keys that are not the log's, for a message.
@@ -281,6 +287,9 @@ impl<'s> Source<'s> {
             if let Some(record) = self.differing_record(old, &copied)? {
                 return Ok(Some(format!("the {}", keys::word(record))));
             }
+            if let Some(key) = self.differing_key(old, &copied) {
+                return Ok(Some(format!("the key \"{}\"", key.escape_ascii())));
+            }
             if let Some(index) = self.differing_entry(old, &copied, &mut progress)? {
                 return Ok(Some(format!("entry {index}")));
             }
@@ -313,6 +322,16 @@ impl<'s> Source<'s> {
             }
         }
         Ok(None)
+    }
+
+    /// The first further key, such as a version, that stays with the log and differs in the copy.
+    fn differing_key<'g>(&self, old: &'g OldGroup, copy: &CopiedGroup<'_>) -> Option<&'g [u8]> {
+        if self.settings.other_tables.is_some() {
+            return None;
+        }
+        let state = old.source_state();
+        let mut keys = other_tables::other_keys(state).into_iter();
+        keys.find(|key| copy.state.stable.get(*key) != state.stable.get(*key))
     }
 
     /// The index of the first entry that differs between a group and its copy, or that only one has.

@@ -240,8 +240,9 @@ impl<A: Adapter> Export<A> {
     /// Gives the store its place, and retires the FastLog. The store must be closed, and equal.
     pub fn finish(mut self) -> Result<(), Error> {
         let Some(log) = self.log.take() else { return Ok(()) };
-        if self.base.is_some() {
+        if let Some(base) = &self.base {
             self.refuse_incomplete_store()?;
+            base.refuse_outdated_keys(&self.store, &log)?;
         }
         if let Some(base) = self.base.take() {
             // Warn first, because after a power cut the next export would not know the base.

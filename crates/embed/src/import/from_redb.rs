@@ -82,7 +82,8 @@ fn plan<'s>(settings: &'s Settings, source: &Source<'_>, old: &Path) -> Result<P
     Ok(plan)
 }
 
-/// Where the tables and keys that are not the log's belong. `None` if the source has none.
+/// Where the tables and keys that are not the log's belong. `None` if the source has none, or only keys that can
+/// stay with the log.
 fn path_for_other_tables<'s>(
     settings: &'s Settings,
     source: &Source<'_>,
@@ -93,6 +94,9 @@ fn path_for_other_tables<'s>(
     }
     if let Some(path) = &settings.other_tables {
         return Ok(Some(path));
+    }
+    if !source.has_state_machine() {
+        return Ok(None);
     }
     let what = format!(
         "expected only a Raft log, but also found {}. Specify a new file for them with \

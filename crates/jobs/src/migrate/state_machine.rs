@@ -1,13 +1,15 @@
 //! Keeps a log from returning to a redb file without the state machine that it shared the file with.
-//! A program would start on such a file, and skip entries whose effects are gone.
+//! A program would start on such a file, and skip entries whose effects are gone. Also keeps a state
+//! machine in keys from moving into a FastLog, where nothing would update it.
 
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{LossName, Options, Source};
-use crate::model::{GroupId, LogState};
+use crate::model::{GroupId, LogIndex, LogState};
 use crate::store::embedded::TABLES_FILE;
 use crate::store::redb::other_tables::{
-    Applied, Join, Whereabouts, applied, set_whereabouts, whereabouts,
+    Applied, Join, StateKeys, Whereabouts, applied, had_value_on_redb, purged_on_redb,
+    set_whereabouts, whereabouts,
 };
 use crate::store::{Format, Store};
 use crate::vfs::Fs;
@@ -29,7 +31,7 @@ pub(super) fn record_whereabouts(
     }
 }
 
-/// The loss if the group is written to redb with this `state`, and its reason in one line.
+/// The loss if the group moves between redb and FastLog with this `state`, and its reason in one line.
 pub(super) fn loss(
     source: &dyn Store,
     sharing: Option<&Sharing>,
@@ -44,6 +46,9 @@ pub(super) fn loss(
         }
         _ if options.to == Format::Redb && source.format() == Format::FastLog => {
             (LossName::StateMachine, why_missing(state)?)
+        }
+        None if options.to == Format::FastLog && source.format() == Format::Redb => {
+            (LossName::OtherTables, why_split_is_needed(source, state)?)
         }
         _ => return None,
     };
@@ -70,6 +75,33 @@ pub(super) fn loss_without_groups(
     let reason = "the log has no group, so it does not record whether the state machine was moved to a \
         separate file";
     has_been_on_redb.then(|| ExplainedLoss::once(LossName::StateMachine, reason.to_owned()))
+}
+
+/// Other tables need a split anyway, which also moves the keys.
+fn why_split_is_needed(source: &dyn Store, state: &LogState) -> Option<String> {
+    let keys = StateKeys::of(state)?;
+    if whereabouts(state) == Some(Whereabouts::LeftBehind) && !source.other_contents().is_empty() {
+        return None;
+    }
+    Some(format!(
+        "the file has the application's state machine in {}, which an adapter does not update in the new \
+         log",
+        keys.words()
+    ))
+}
+
+/// Why the keys that the file of the state machine gives to this `state` do not reach the `purged` entry.
+fn why_keys_are_outdated(state: &LogState, purged: LogIndex) -> Option<String> {
+    let keys = StateKeys::of(state)?;
+    let was_on_redb = |value: &[u8]| had_value_on_redb(state, value);
+    if !keys.is_outdated(purged, purged_on_redb(state), was_on_redb) {
+        return None;
+    }
+    Some(format!(
+        "is older than the log: the state machine in {} does not reach entry {purged}, up to which the \
+         log is purged",
+        keys.words()
+    ))
 }
 
 fn why_missing(state: &LogState) -> Option<String> {
@@ -108,6 +140,12 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossN
             let reason = "has none of the tables that were moved out of the log's file, so it is not \
                 the state machine that the redb build expects";
             return Some((LossName::StateMachine, reason.to_owned()));
+        }
+        // The rollback's plan examines the keys of a log that was not split.
+        if whereabouts(state) == Some(Whereabouts::SplitOff)
+            && let Some(reason) = purged.and_then(|purged| why_keys_are_outdated(state, purged))
+        {
+            return Some((LossName::StaleStateMachine, reason));
         }
         // If the joined keys still make a claim, it comes from the log.
         let needs_confirming = match whereabouts(state) {

@@ -43,7 +43,8 @@ fn needs_import(fs: &dyn Fs, files: &AppFiles) -> bool {
     let may_have_data = |base: &PathBuf| {
         kind_of_store(fs, base) == Some(StoreKind::Redb) && has_other_data(fs, base) != Some(false)
     };
-    !is_split && (files.needs_base() || files.base.iter().any(may_have_data))
+    let is_copied = files.record.as_ref().is_some_and(|record| record.is_imported_whole);
+    !is_split && !is_copied && (files.needs_base() || files.base.iter().any(may_have_data))
 }
 
 /// The imported store, if a rollback merges it.

@@ -56,6 +56,9 @@ pub struct NodeRecord {
     /// Whether the imported store is known to have tables or keys that the FastLog lacks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_base: bool,
+    /// Whether `import_redb` has copied every row of the imported store, so that a rollback needs nothing from it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_imported_whole: bool,
 }
 
 impl NodeRecord {

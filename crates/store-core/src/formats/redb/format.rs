@@ -11,6 +11,7 @@
 //! | 20 | u32 | largest number of data pages in a region, at most 2^20 |
 //! | 24 | u32 | full regions; means nothing while recovery is required |
 //! | 28 | u32 | data pages in the last, partial region; means nothing while recovery is required |
+//! | 32 | u64 | page number of the region tracker; format 2 only |
 //! | 64 | 128 | commit slot 0 |
 //! | 192 | 128 | commit slot 1 |
 //!
@@ -68,6 +69,8 @@ const REGION_HEADER_PAGES_AT: usize = 16;
 const REGION_MAX_PAGES_AT: usize = 20;
 const FULL_REGIONS_AT: usize = 24;
 const TRAILING_PAGES_AT: usize = 28;
+const REGION_TRACKER_AT: usize = 32;
+const RECOVERY_REQUIRED: u8 = 2;
 pub const SLOTS_AT: [usize; 2] = [64, 192];
 pub const SLOT_BYTES: usize = 128;
 const ROOTS_AT: [usize; 3] = [8, 40, 72];
@@ -114,6 +117,11 @@ const REGION_OR_INDEX_MAX: u64 = 0xf_ffff;
 pub struct PageNumber(pub u64);
 
 impl PageNumber {
+    /// `index` counts pages of this `order`.
+    pub fn in_first_region(index: u64, order: u8) -> PageNumber {
+        PageNumber(index | u64::from(order) << 59)
+    }
+
     /// Order of the page, which has 4096 << order bytes.
     pub fn order(self) -> u8 {
         self.0.to_be_bytes()[0] >> 3
@@ -157,6 +165,13 @@ pub struct Root {
 }
 
 impl Root {
+    /// The bytes of `root`, which are zeros for an empty tree.
+    fn to_bytes(root: Option<Root>) -> Vec<u8> {
+        let Some(Root { child, length }) = root else { return vec![0; ROOT_BYTES] };
+        [&child.page.0.to_le_bytes()[..], &child.checksum.to_le_bytes(), &length.to_le_bytes()]
+            .concat()
+    }
+
     pub fn read_at(bytes: &[u8], at: usize) -> Option<Root> {
         Some(Root {
             child: Child {
@@ -321,6 +336,35 @@ pub struct Header {
 }
 
 impl Header {
+    /// The header of a file that redb must recover, and whose only commit has the table tree `tables`.
+    pub fn of_unclosed_file(
+        version: u8,
+        geometry: Geometry,
+        region_tracker: PageNumber,
+        tables: Option<Root>,
+    ) -> Vec<u8> {
+        const FIRST_TRANSACTION: u64 = 1;
+        let [tables_at, ..] = ROOTS_AT;
+        let mut slot = vec![version, tables.is_some().into()];
+        put_at(&mut slot, tables_at, &Root::to_bytes(tables));
+        put_at(&mut slot, TRANSACTION_AT, &FIRST_TRANSACTION.to_le_bytes());
+        let slot_checksum = checksum(&slot);
+        put_at(&mut slot, SLOT_CHECKSUM_AT, &slot_checksum.to_le_bytes());
+
+        let mut header = MAGIC.to_vec();
+        put_at(&mut header, GOD_BYTE_AT, &[RECOVERY_REQUIRED]);
+        put_at(&mut header, PAGE_SIZE_AT, &PAGE_BYTES.to_le_bytes()[..size_of::<u32>()]);
+        put_at(&mut header, REGION_HEADER_PAGES_AT, &geometry.region_header_pages.to_le_bytes());
+        put_at(&mut header, REGION_MAX_PAGES_AT, &geometry.region_max_pages.to_le_bytes());
+        put_at(&mut header, FULL_REGIONS_AT, &geometry.full_regions.to_le_bytes());
+        put_at(&mut header, TRAILING_PAGES_AT, &geometry.trailing_pages.to_le_bytes());
+        put_at(&mut header, REGION_TRACKER_AT, &region_tracker.0.to_le_bytes());
+        for at in SLOTS_AT {
+            put_at(&mut header, at, &slot);
+        }
+        header
+    }
+
     /// Reads a header; `None` if there are fewer than [`HEADER_BYTES`].
     pub fn read(bytes: &[u8]) -> Option<Header> {
         let slot = |at: usize| Slot::read(bytes.get(at..at + SLOT_BYTES)?);
@@ -352,13 +396,19 @@ impl Header {
 
     /// Whether the file was not closed (it is open, or its process died).
     pub fn recovery_required(&self) -> bool {
-        self.god_byte & 2 != 0
+        self.god_byte & RECOVERY_REQUIRED != 0
     }
 
     /// Whether the primary slot was written by a two-phase commit and is final.
     pub fn is_two_phase(&self) -> bool {
         self.god_byte & 4 != 0
     }
+}
+
+/// Fills `bytes` with zeros up to the offset `at`, and appends `field`.
+fn put_at(bytes: &mut Vec<u8>, at: usize, field: &[u8]) {
+    bytes.resize(at, 0);
+    bytes.extend_from_slice(field);
 }
 
 /// A table as the table tree describes it.
@@ -453,6 +503,28 @@ impl TableDefinition {
         *bytes.get_mut(Self::TYPES_AT).ok_or("key type")? = key;
         *bytes.get_mut(value_at).ok_or("value type")? = value;
         Ok(())
+    }
+
+    /// The inverse of [`TableDefinition::read`].
+    pub fn to_bytes(&self) -> Result<Vec<u8>, std::num::TryFromIntError> {
+        const ALIGNMENT: u32 = 1;
+        let mut bytes = vec![if self.is_multimap { Self::MULTIMAP } else { Self::NORMAL }];
+        bytes.extend(self.rows.to_le_bytes());
+        bytes.push(self.root.is_some().into());
+        bytes.extend(Root::to_bytes(self.root));
+        for width in [self.key_width, self.value_width] {
+            bytes.push(width.is_some().into());
+            bytes.extend(u32::try_from(width.unwrap_or_default())?.to_le_bytes());
+        }
+        let key_type_bytes = u32::try_from(1 + self.key_type.name.len())?;
+        for number in [ALIGNMENT, ALIGNMENT, key_type_bytes] {
+            bytes.extend(number.to_le_bytes());
+        }
+        for TypeName { class, name } in [&self.key_type, &self.value_type] {
+            bytes.push(*class);
+            bytes.extend_from_slice(name.as_bytes());
+        }
+        Ok(bytes)
     }
 
     /// Reads a definition.

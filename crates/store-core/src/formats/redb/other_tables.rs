@@ -25,6 +25,7 @@ mod seed;
 mod split;
 pub(crate) mod stale;
 mod state_file;
+mod state_keys;
 mod view;
 
 use std::ops::ControlFlow;
@@ -51,6 +52,8 @@ pub use seed::Seed;
 pub use split::{Split, split};
 #[doc(hidden)]
 pub use state_file::StateFile;
+#[doc(hidden)]
+pub use state_keys::{StateKeys, had_value_on_redb, purged_on_redb};
 pub use view::{LogView, log_only};
 pub(in crate::formats::redb) use {applied::fault_if_behind, intact::IntactTables};
 pub(crate) use {

@@ -101,6 +101,20 @@ impl Words {
         ["nodeid", "serverid", "memberid", "clusterid"].contains(&self.joined.as_str())
     }
 
+    /// Whether the name is that of a version or an id, which a store writes when it creates its file.
+    pub fn names_identity(&self) -> bool {
+        let says_identity = self.has(&["version", "format", "schema", "magic", "identity", "uuid"]);
+        let is_plain = matches!(self.topic(), None | Some(Topic::State | Topic::Other));
+        self.names_own_id() || (says_identity && is_plain)
+    }
+
+    /// Whether the name is that of a state machine, or of the membership that it has applied.
+    pub fn names_state_machine(&self) -> bool {
+        let says_state_machine =
+            self.has_part(&["statemachine", "lastmembership"]) || self.has(&["sm", "fsm"]);
+        says_state_machine && !self.names_identity()
+    }
+
     /// Whether the name is that of the commit index, and not of anything else that is committed.
     pub fn is_commit_index(&self) -> bool {
         const WORDS: [&str; 8] =

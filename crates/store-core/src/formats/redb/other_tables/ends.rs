@@ -1,7 +1,10 @@
 //! Keys in which a store repeats where its log begins or ends. Nobody updates them while the log is
 //! on FastLog, and a store that gets them back unchanged does not see its newest entries.
 
-use crate::formats::embedded::{GroupLayout, Obstacle, Record, is_key_of_hashicorp, raft_rs};
+use crate::codec::ValueCodec;
+use crate::formats::embedded::{
+    GroupLayout, Obstacle, Omission, Record, is_key_of_hashicorp, raft_rs,
+};
 use crate::formats::redb::described::{Part, RecordedLayout, holds_number, with_number};
 use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::RedbNote;
@@ -10,6 +13,7 @@ use crate::formats::redb::other_tables::derived::{
 };
 use crate::formats::redb::other_tables::keys::{origin_of, other_keys, record_name};
 use crate::formats::redb::other_tables::stale::{Change, Fix, question, question_about_unknown};
+use crate::formats::redb::other_tables::{StateKeys, Whereabouts, purged_on_redb};
 use crate::formats::redb::words::{Topic, Words, boundary_of, end_named};
 use raftlog_model::{Entry, LogIndex, LogState, StableMap, StableValue};
 
@@ -43,6 +47,10 @@ pub(crate) fn refresh(
     }
     if let Some(data) = other_data {
         rows.examine_other_data(data);
+    }
+    if let Some(keys) = StateKeys::of(state) {
+        rows.unknown.retain(|key| !keys.has(key));
+        rows.examine_state_keys(&keys, other_data);
     }
     if !rows.unknown.is_empty() {
         rows.found.stale.push(question_about_unknown(&rows.unknown));
@@ -82,6 +90,40 @@ impl Rows<'_> {
         self.found.stale.push(question(name, fix));
     }
 
+    /// Whether an unknown row may still have its `value` from the old log. `import_from` gives the state machine
+    /// the old store as a whole, with every such row.
+    fn is_left_behind(&self, value: &[u8]) -> bool {
+        let is_in_imported_store = self.note.imported_groups.is_some()
+            && self.note.source_end.is_some()
+            && self.note.left_with.is_none();
+        is_in_imported_store || self.change.has_left_behind(value)
+    }
+
+    /// A state machine that has no file of its own must still reach the first entry.
+    fn examine_state_keys(&mut self, keys: &StateKeys<'_>, other_data: Option<&OtherData>) {
+        if self.note.other_tables == Some(Whereabouts::SplitOff) {
+            return;
+        }
+        let (first, _) = self.change.now;
+        let purged = LogIndex(first.saturating_sub(1));
+        // The state machine may have a table too, which shows how far it has come.
+        let codec = GroupLayout::of(self.state).map_or(ValueCodec::Raw, |layout| layout.codec());
+        let mut rows = other_data.iter().flat_map(|data| &data.rows);
+        if rows.any(|row| row.applied(codec).is_some_and(|applied| applied.index >= Some(purged))) {
+            return;
+        }
+        let was_on_redb = |value: &[u8]| self.is_left_behind(value);
+        if !keys.is_outdated(purged, purged_on_redb(self.state), was_on_redb) {
+            return;
+        }
+        let cause = format!(
+            "the state machine in {} has not followed the log, so it lacks entries that are purged",
+            keys.words()
+        );
+        let answer = "add --other-tables-from, with a redb file that has the current state under the same keys";
+        self.found.stale.push(Obstacle::question(cause, answer).omitting(Omission::Snapshot));
+    }
+
     /// A layout has already updated each field that has a role.
     fn examine_records(&mut self, description: &RecordedLayout) {
         for (record, parts) in description.undescribed(&self.state.stable) {
@@ -106,7 +148,7 @@ impl Rows<'_> {
             let stored = record.fields.is_empty().then_some((&key[..], value));
             if self.change.outdates_record(own_name, stored, &parts) {
                 self.ask(&key, Fix::Layout);
-            } else if description.is_unknown(record) && self.change.has_left_behind(value) {
+            } else if description.is_unknown(record) && self.is_left_behind(value) {
                 self.unknown.push(key);
             } else if description.has_unknown_member(record, &parts)
                 && self.change.has_passed_old_rows()
@@ -155,10 +197,7 @@ impl Rows<'_> {
                 // A flag is offered only if it can work.
                 let flag_works = self.with_new_end(key, Topic::Last, true).is_some();
                 self.ask(key, if flag_works { Fix::Flag } else { Fix::Layout });
-            } else if are_few
-                && self.is_unknown(key, row, layout)
-                && self.change.has_left_behind(value)
-            {
+            } else if are_few && self.is_unknown(key, row, layout) && self.is_left_behind(value) {
                 self.unknown.push(key.to_vec());
             }
         }
@@ -214,7 +253,7 @@ impl Rows<'_> {
         }
         for UnknownRecord { name, value } in &data.unknown {
             let is_new = !asked.contains(name) && !self.unknown.contains(name);
-            if is_new && !self.is_row_unrelated(name) && self.change.has_left_behind(value) {
+            if is_new && !self.is_row_unrelated(name) && self.is_left_behind(value) {
                 self.unknown.push(name.clone());
             }
         }

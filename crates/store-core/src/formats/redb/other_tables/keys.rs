@@ -293,13 +293,19 @@ pub(super) fn claim_in_row(
     applied_in(&name, value, codec)
 }
 
+/// Whether a record with this plain `name` has the last applied entry.
+pub(super) fn names_applied(name: &str) -> bool {
+    name.split_once("applied").is_some_and(|(_, after)| {
+        matches!(after, "" | "id" | "idx" | "index" | "log" | "logid" | "logindex" | "state")
+    })
+}
+
 /// The index that a record claims as applied, or `Some(None)` if its value cannot be read. `None`
 /// if the record is of another kind, or says that nothing was applied.
 fn applied_in(name: &str, value: &[u8], codec: ValueCodec) -> Option<Option<LogIndex>> {
-    let (_, after) = name.split_once("applied")?;
-    let is_claim =
-        matches!(after, "" | "id" | "idx" | "index" | "log" | "logid" | "logindex" | "state");
-    if !is_claim || value.iter().all(|byte| *byte == 0) || matches!(value, b"null" | b"0" | [0xc0])
+    if !names_applied(name)
+        || value.iter().all(|byte| *byte == 0)
+        || matches!(value, b"null" | b"0" | [0xc0])
     {
         return None;
     }

@@ -3,10 +3,12 @@
 
 use crate::api::StoreError;
 use crate::formats::redb::RedbSink;
+use crate::formats::redb::described::{RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::keys::{origin_of, other_keys};
+use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::words::{Topic, Words};
-use crate::new_store::{LogSink, Target};
+use crate::new_store::Target;
 use raftlog_model::{GroupId, LogState};
 
 /// Groups without entries or a vote, which have only those keys.
@@ -17,6 +19,7 @@ impl Seed {
     pub fn of(groups: impl Iterator<Item = (GroupId, LogState)>) -> Option<Seed> {
         let mut seeded = Vec::new();
         for (group, state) in groups {
+            let state = as_converted(state);
             let mut keys = other_keys(&state);
             keys.retain(|key| !follows_from_entries(key));
             if keys.is_empty() || RedbNote::read(&state.note).left_with.is_none() {
@@ -42,7 +45,7 @@ impl Seed {
     /// If the file cannot be written, or the FastLog does not record those tables.
     pub fn write(&self, target: Target) -> Result<(), StoreError> {
         let first = self.0.first().map(|(_, state)| state);
-        let Some((first, (schema, _))) = first.zip(first.and_then(origin_of)) else {
+        let Some((first, schema)) = first.zip(first.and_then(schema_of)) else {
             return Err(StoreError::Unsupported {
                 path: target.path().to_owned(),
                 what: "the FastLog does not record the tables of these keys".to_owned(),
@@ -50,13 +53,31 @@ impl Seed {
             });
         };
         let format = RedbNote::read(&first.note).format(schema);
-        let mut sink = Box::new(RedbSink::create(target, schema, format)?);
+        let mut groups = Vec::new();
         for (group, state) in &self.0 {
             let note = RedbNote::read(&state.note).after_writing(schema, &state.stable).write();
-            sink.begin_group(group, &LogState { note, ..state.clone() })?;
+            groups.push((group.clone(), LogState { note, ..state.clone() }));
         }
-        sink.seal()?.publish().map(drop)
+        RedbSink::write_records(target, schema, format, &groups)?.publish().map(drop)
     }
+}
+
+/// A group that was converted by a layout has its keys in the tables of that layout, and not in those of the
+/// schema that an adapter has given it since.
+fn as_converted(state: LogState) -> LogState {
+    let note = RedbNote::read(&state.note);
+    let adapted = origin_of(&state).filter(|_| note.described.is_some());
+    let Some((schema, _)) = adapted else { return state };
+    let format = note.format(schema);
+    let note = note.with_format(schemas::described(true), format).write();
+    LogState { schema: Some(SCHEMA_NAME.to_owned()), note, ..state }
+}
+
+fn schema_of(state: &LogState) -> Option<&'static Schema> {
+    if RecordedLayout::of(state).is_some() {
+        return Some(schemas::described(true));
+    }
+    origin_of(state).map(|(schema, _)| schema)
 }
 
 /// The store writes such a key itself when it gets the entries, and the old value would mislead it.

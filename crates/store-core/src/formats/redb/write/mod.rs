@@ -9,6 +9,7 @@
 mod backend;
 mod copy;
 mod directory;
+mod small_file;
 #[cfg_attr(not(feature = "redb"), allow(dead_code))]
 mod table;
 mod target_schema;

@@ -3,6 +3,8 @@
 //! The FastLog's copy of a record is used, if it has one. The file of the state machine supplies the
 //! other records that belong to the log, and those in which the state machine has advanced further.
 
+mod absent;
+
 use super::{Adapted, Returning};
 use crate::api::StoreError;
 use crate::codec::{Encoding, ValueCodec};
@@ -39,6 +41,7 @@ impl Returning {
             in_file = self.read_state_file(file, group)?;
         }
         let is_new = adapted.is_some() && is_new_group(group, &self.state);
+        let of_state_machine = in_file.clone();
         in_file.retain(|key, _| self.may_take_from_file(key, is_new));
         self.remove_outdated_copies(&in_file);
         if let Some(adapted) = adapted {
@@ -47,6 +50,9 @@ impl Returning {
         // Where both have a record, the FastLog's copy replaces that of the file.
         in_file.append(&mut self.state.stable);
         self.state.stable = in_file;
+        if self.unplaced.is_none() {
+            self.unplaced = self.question_about_absent_rows(&of_state_machine, adapted.is_some());
+        }
         Ok(())
     }
 

@@ -1,0 +1,169 @@
+//! Finds a state machine that an application on openraft or raft-rs keeps in keys beside its vote.
+//!
+//! An adapter gives the application no access to such a key, so on FastLog the key keeps its value from the
+//! conversion. A conversion therefore moves it to the file of the state machine, and a rollback refuses a
+//! value that the log no longer continues.
+
+use std::collections::BTreeMap;
+
+use serde_json::value::RawValue;
+
+use crate::formats::embedded::{Marks, Record, RustLibrary};
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::derived::UNKNOWN_ROWS_MAX;
+use crate::formats::redb::other_tables::keys::{applied, names_applied, other_keys};
+use crate::formats::redb::words::{Topic, Words, boundary_of, parts_of_key, plain};
+use raftlog_model::{LogIndex, LogState};
+
+/// A shorter value under the name of a snapshot is only a counter or a setting.
+const SNAPSHOT_BYTES_MIN: usize = 9;
+
+/// The keys of one group that hold its state machine, a snapshot of it, or its applied index.
+pub struct StateKeys<'s> {
+    state: &'s LogState,
+    keys: Vec<&'s [u8]>,
+    library: RustLibrary,
+}
+
+impl<'s> StateKeys<'s> {
+    /// `None` unless the group with this `state` has such a key.
+    pub fn of(state: &'s LogState) -> Option<StateKeys<'s>> {
+        let mut keys = other_keys(state);
+        if keys.is_empty() {
+            return None;
+        }
+        let library = library_of(state)?;
+        if keys.len() <= UNKNOWN_ROWS_MAX {
+            keys.retain(|key| holds_state(library, key, value_of(state, key)));
+        }
+        if keys.is_empty() {
+            return None;
+        }
+        Some(StateKeys { state, keys, library })
+    }
+
+    pub(crate) fn has(&self, key: &[u8]) -> bool {
+        self.keys.contains(&key)
+    }
+
+    /// The first keys, for a message: `the keys "snapshot", "state_machine"`.
+    pub fn words(&self) -> String {
+        const NAMES_MAX: usize = 4;
+        let mut names = Vec::new();
+        for key in self.keys.iter().take(NAMES_MAX) {
+            names.push(format!("\"{}\"", key.escape_ascii()));
+        }
+        if self.keys.len() > NAMES_MAX {
+            names.push(format!("and {} more", self.keys.len() - NAMES_MAX));
+        }
+        let noun = if self.keys.len() == 1 { "key" } else { "keys" };
+        format!("the {noun} {}", names.join(", "))
+    }
+
+    /// Whether the state may lack entries that a log which is now `purged` no longer has. On redb, that log was
+    /// purged up to `purged_on_redb`, and `was_on_redb` recognises the values that the keys had then.
+    ///
+    /// If no value shows how far it has applied the log, only the application can have kept it current, and that
+    /// would have changed a value.
+    pub fn is_outdated(
+        &self,
+        purged: LogIndex,
+        purged_on_redb: LogIndex,
+        was_on_redb: impl Fn(&[u8]) -> bool,
+    ) -> bool {
+        if purged <= purged_on_redb || self.snapshot_of_log() >= Some(purged) {
+            return false;
+        }
+        match self.reached() {
+            Some(reached) => reached < purged,
+            None => self.keys.iter().all(|key| was_on_redb(value_of(self.state, key))),
+        }
+    }
+
+    /// raft-rs keeps a snapshot with its log, from which the application can restore its state.
+    fn snapshot_of_log(&self) -> Option<LogIndex> {
+        if self.library != RustLibrary::RaftRs {
+            return None;
+        }
+        self.state.snapshot_id().map(|id| id.index)
+    }
+
+    /// The highest index that a key records as applied.
+    fn reached(&self) -> Option<LogIndex> {
+        let mut reached = applied(self.state).and_then(|applied| applied.index);
+        for key in &self.keys {
+            reached = reached.max(position_in_json(value_of(self.state, key)));
+        }
+        reached
+    }
+}
+
+/// The last index that was purged when the group with this `state` was in redb, or 0.
+pub fn purged_on_redb(state: &LogState) -> LogIndex {
+    let first = RedbNote::read(&state.note).left_with.map_or(0, |(first, _)| first);
+    LogIndex(first.saturating_sub(1))
+}
+
+/// Whether the conversion of the group with this `state` has recorded that a key had this `value`.
+pub fn had_value_on_redb(state: &LogState, value: &[u8]) -> bool {
+    RedbNote::read(&state.note).leftovers.is_some_and(|leftovers| leftovers.has_value(value))
+}
+
+/// In a codec that raftlog cannot read, only the keys that an adapter has noted show the library.
+fn library_of(state: &LogState) -> Option<RustLibrary> {
+    if let Some(library) = Marks::of(state)?.library() {
+        return Some(library);
+    }
+    let noted = RedbNote::read(&state.note).keys;
+    if noted.contains_key(Record::Members.role()) {
+        return Some(RustLibrary::RaftRs);
+    }
+    noted.contains_key(Record::Vote.role()).then_some(RustLibrary::Openraft)
+}
+
+fn value_of<'s>(state: &'s LogState, key: &[u8]) -> &'s [u8] {
+    state.stable.get(key).map_or(&[], |value| &value.bytes)
+}
+
+fn holds_state(library: RustLibrary, key: &[u8], value: &[u8]) -> bool {
+    let mut names = key.split(|byte| *byte == b'/');
+    if names.any(|name| names_applied(&plain(name))) || applied_member(value).is_some() {
+        return true;
+    }
+    if parts_of_key(key).any(|name| name.names_state_machine()) {
+        return true;
+    }
+    // The snapshots of raft-rs are records of its log.
+    library == RustLibrary::Openraft
+        && boundary_of(key) == Some(Topic::Snapshot)
+        && value.len() >= SNAPSHOT_BYTES_MIN
+}
+
+/// The members of a JSON object, which stay unparsed because a state machine may be large.
+fn members_of(json: &[u8]) -> BTreeMap<String, &RawValue> {
+    serde_json::from_slice(json).unwrap_or_default()
+}
+
+/// The member in which a state machine in JSON records its last applied entry.
+fn applied_member(value: &[u8]) -> Option<&RawValue> {
+    let mut members = members_of(value).into_iter();
+    members.find(|(name, _)| names_applied(&plain(name.as_bytes()))).map(|(_, member)| member)
+}
+
+/// The last entry of a snapshot of openraft in JSON, or of its metadata.
+fn snapshot_member(value: &[u8]) -> Option<&RawValue> {
+    let mut members = members_of(value);
+    let metadata = members.iter().find(|(name, _)| Words::of(name.as_bytes()).has(&["meta"]));
+    if let Some((_, &metadata)) = metadata {
+        members = members_of(metadata.get().as_bytes());
+    }
+    members.remove("last_log_id")
+}
+
+/// How far the state machine or the snapshot in `value` reaches, if it is JSON that says so.
+fn position_in_json(value: &[u8]) -> Option<LogIndex> {
+    let position = applied_member(value).or_else(|| snapshot_member(value))?;
+    let of_log_id = members_of(position.get().as_bytes()).remove("index");
+    let index: Option<u64> = serde_json::from_str(of_log_id.unwrap_or(position).get()).ok()?;
+    Some(LogIndex(index.unwrap_or_default()))
+}
