@@ -137,7 +137,8 @@ impl ValueCodec {
 
     /// The other encoding in which a young log has the same bytes: postcard and bincode 2 agree on
     /// all numbers below 128.
-    pub(crate) fn look_alike(self) -> Option<ValueCodec> {
+    #[doc(hidden)]
+    pub fn look_alike(self) -> Option<ValueCodec> {
         let ValueCodec::Openraft(encoding, leader) = self else { return None };
         match encoding {
             Encoding::Postcard => Some(ValueCodec::Openraft(Encoding::Bincode2, leader)),
