@@ -4,6 +4,7 @@ mod alerts;
 mod conversion;
 mod examples;
 mod explain;
+mod names;
 mod picture;
 pub mod readme;
 mod references;
