@@ -16,6 +16,7 @@ pub(crate) mod import;
 mod interrupted_import;
 mod keys;
 mod libraries;
+pub mod lives;
 mod lossy_codec;
 mod many_groups;
 mod own_raft;

@@ -1,5 +1,6 @@
 //! What earlier releases have stored still opens, and their documented commands and calls still work.
 
+mod adapters;
 mod command_line;
 mod features;
 mod guide;
