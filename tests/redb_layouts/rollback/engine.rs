@@ -1,4 +1,4 @@
-//! A program with a Raft of its own, which uses the engine as `docs/embedding.md` shows.
+//! A program with a Raft of its own, which uses the engine as its guide shows.
 
 use std::fs;
 use std::path::Path;

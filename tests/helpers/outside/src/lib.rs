@@ -2,7 +2,19 @@
 
 #![deny(warnings)]
 
-/// The store in the section "Your own Raft implementation" of `docs/embedding.md`.
+/// The code in the section "With your own Raft" of `docs/guides/move-to-fastlog.md`, for the application
+/// of `fixtures/rust-app`.
+pub mod records {
+    /// A converted node needs none.
+    const LAYOUT: &str = "";
+    const RECORDS_TABLE: &str = "meta";
+    const VOTE_KEY: &str = "vote";
+    const SNAPSHOT_KEY: &str = "last_purged";
+
+    include!(concat!(env!("OUT_DIR"), "/records.rs"));
+}
+
+/// The store in the engine's guide.
 pub mod store {
     include!(concat!(env!("OUT_DIR"), "/store.rs"));
 }

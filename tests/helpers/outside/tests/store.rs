@@ -1,11 +1,13 @@
-//! Runs the store from `docs/embedding.md`.
+//! Runs the stores from the manual.
 
 use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use raftlog_fastlog::Row;
 use raftlog_fastlog::model::{Candidate, Entry, LogId, LogIndex, Term};
+use raftlog_outside::records;
 use raftlog_outside::store::Store;
 
 /// The layout of `fixtures/rust-app/raft.redb`, which has the entries 1 to 350 of term 1.
@@ -240,4 +242,32 @@ fn a_converted_log_continues_and_is_rolled_back() {
     assert_eq!(&*state.stable[&b"meta/cluster"[..]].bytes, b"orders");
     let rows = |entries: Vec<Entry>| Vec::from_iter(entries.into_iter().map(|entry| entry.payload));
     assert_eq!(rows(read(&store, 361, 999)), rows(entries(361..=400, 2)));
+}
+
+#[test]
+#[ignore = "needs the path of raftlog in RAFTLOG_TEST_BINARY"]
+fn a_log_with_own_records_continues_and_is_rolled_back() {
+    let dir = empty_dir("own-records");
+    fs::copy("../../../fixtures/rust-app/raft.redb", dir.join("raft.redb")).unwrap();
+    assert!(records::open(&dir).is_err(), "the log is not converted yet");
+    succeeds(&dir, "migrate . --in-place --own-records");
+
+    let vote = [2, 2, 1];
+    let mark = [1, 1, 100];
+    let row = |entry: Entry| Row::new(entry.index.0, entry.term.0, entry.payload.unwrap());
+    let rows = Vec::from_iter(entries(351..=400, 2).into_iter().map(row));
+    let store = records::open(&dir).unwrap();
+    records::save_vote(&store, &vote).unwrap();
+    records::append(&store, rows.clone()).unwrap();
+    records::compact(&store, 100, &mark).unwrap();
+    store.close().unwrap();
+    succeeds(&dir, "rollback .");
+
+    // A second conversion shows what the redb file contains.
+    succeeds(&dir, "migrate . --in-place --own-records");
+    let store = records::open(&dir).unwrap();
+    assert_eq!(store.first_index(), Some(101));
+    assert_eq!(store.rows(351..).unwrap(), rows);
+    assert_eq!(*store.get("meta", "vote").unwrap(), vote);
+    assert_eq!(*store.get("meta", "last_purged").unwrap(), mark);
 }
