@@ -33,7 +33,7 @@ fn a_named_encoding_keeps_its_rows() {
         node.out(CONVERT);
         node.out("diff node old.redb");
         node.out("rollback node");
-        node.assert_same_as("old.redb");
+        node.out("diff node old.redb");
     }
 }
 
