@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::support::{problem_codes, raftlog, result_of, run_json, text};
+use crate::support::{raftlog, result_of, run_json, text};
 
 const EXIT_WITH_WARNINGS: i32 = 3;
 
@@ -56,28 +56,19 @@ impl Operator {
     pub fn migrate(&mut self, dir: &Path) -> Result<(), Failure> {
         let report = self.run("migrate", dir, &["--in-place", "--own-records"])?;
         self.check_forecast(&report);
+        self.verify(dir)
+    }
+
+    pub fn verify(&mut self, dir: &Path) -> Result<(), Failure> {
         self.run("verify", dir, &[]).map(drop)
     }
 
     /// Checks the node and the forecast, and then rolls the node back.
     pub fn roll_back(&mut self, dir: &Path) -> Result<(), Failure> {
-        self.run("verify", dir, &[])?;
+        self.verify(dir)?;
         let report = self.run("inspect", dir, &[])?;
         self.check_forecast(&report);
         self.run("rollback", dir, &[]).map(drop)
-    }
-
-    /// Verifies a node that is back on redb. raftlog may have to guess its records again, so it may report
-    /// what it also reports for `twin`, which has never left redb.
-    pub fn verify_like(&mut self, dir: &Path, twin: &Path) {
-        let (code, report) = run_json(&["verify", text(dir)]);
-        if code == 0 {
-            return;
-        }
-        let (twin_code, twin_report) = run_json(&["verify", text(twin)]);
-        if code != twin_code || problem_codes(&report) != problem_codes(&twin_report) {
-            self.questions.push(format!("verify on redb exits with {code}: {}", problems(&report)));
-        }
     }
 }
 

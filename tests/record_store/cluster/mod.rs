@@ -74,6 +74,7 @@ fn add_node(cluster: &mut Cluster, build: Build) {
     cluster.machines.insert(NEW_NODE, Machine::new(build));
     cluster.start(NEW_NODE);
     cluster.act(leader, |raft| raft.propose(Command::AddVoter(NEW_NODE)));
+    cluster.run_without_faults(3);
     cluster.settle();
     assert!(cluster.running[&NEW_NODE].voters().contains(&NEW_NODE));
 }

@@ -113,8 +113,7 @@ fn live(style: &Style, way: Way, seed: u64, operator: &mut Operator) -> Result<(
     if let Some(difference) = rolled_back.difference_from(&Contents::of(&twin_file)) {
         return Err(Failure::Wrong(difference));
     }
-    operator.verify_like(&node.dir, &twin_node.dir);
-    Ok(())
+    operator.verify(&node.dir)
 }
 
 /// Consecutive seeds end their lives with each event in turn.

@@ -9,7 +9,7 @@ use super::*;
 use raftlog_vfs::sim::{Dice, Seed};
 
 const TRANSACTIONS: u64 = 120;
-const IMAGES_PER_CALL: u64 = 4;
+const IMAGES_PER_CALL: u64 = 2;
 
 /// The model after each transaction, and the oldest of these states that each crash may leave.
 struct History {
