@@ -8,7 +8,9 @@ use serde_json::Value;
 
 use super::node::{Build, FOLLOWER, Import, Library, Node, Step, run_openraft};
 use super::redb_log::{Names, RedbLog};
-use super::{ROLLBACK, WITH_PURGE, WITHOUT_PURGE, assert_rolls_back, layout_of_old_node, new_node};
+use super::{
+    ROLLBACK, WITH_PURGE, WITHOUT_PURGE, assert_rolls_back, layout_of_old_node, new_node, roll_back,
+};
 use crate::embedding::{block_on, start_as};
 use crate::support::redb_builder::file_format;
 
@@ -144,7 +146,7 @@ fn a_group_that_the_start_does_not_open_is_corrected_too() {
     let wrong = Names { logs: "logs_{}", records: "meta_{}", ..POSTCARD.usual_names() };
     run_groups(&node, wrong, &["1", "2", "3"], WITH_PURGE);
     run_groups(&node, node.names, &["2"], &[]);
-    case.raftlog(0, ROLLBACK);
+    roll_back(&case);
     assert_groups_like_twin(&node, &["1", "2", "3"]);
 }
 

@@ -108,7 +108,9 @@ fn a_state_that_the_log_no_longer_continues_is_refused_by_both_ways_back() {
             if import == Import::Redb {
                 case.raftlog(0, "migrate n --in-place --allow-loss other-tables");
             }
-            let build = Build::new(import);
+            // Two entries in postcard do not show the tables.
+            let names = (library != JSON).then_some(node.names);
+            let build = Build { names, ..Build::new(import) };
             node.run_on_fastlog(&build, WITH_PURGE).unwrap();
             assert_refused(&case, &[key]);
             let refused = node.export(&build);
