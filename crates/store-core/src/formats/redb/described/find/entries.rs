@@ -474,14 +474,26 @@ fn without_shifted(mut candidates: Vec<&TermCandidate>) -> Vec<&TermCandidate> {
         !all.iter().any(|term| wider.may_be_kind_before(term) && !term.changes().is_empty())
     });
     let mut kept: Vec<&TermCandidate> = Vec::new();
+    let mut covering: Vec<&TermCandidate> = Vec::new();
     for candidate in candidates {
         let covers = |wider: &&TermCandidate| {
             width(&wider.field).is_some()
                 && overlap(&wider.range, &candidate.range)
                 && wider.values != candidate.values
         };
-        if !kept.iter().any(covers) {
-            kept.push(candidate);
+        if covering.iter().any(covers) {
+            continue;
+        }
+        kept.push(candidate);
+        // The other byte order reads the same small number with the zeros of the next field, which it must
+        // not hide.
+        let mirrors = |earlier: &&TermCandidate| {
+            let families = [earlier, &candidate].map(|it| Family::of(&it.field));
+            overlap(&earlier.range, &candidate.range)
+                && families == [Some(Family::Big), Some(Family::Little)]
+        };
+        if !covering.iter().any(mirrors) {
+            covering.push(candidate);
         }
     }
     kept
