@@ -419,6 +419,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'Also print details, how the format was recognised, and how long the command took')
             [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'Also print details, how the format was recognised, and how long the command took')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work on a live copy while the server runs')
+            [CompletionResult]::new('--rollback-by-export', '--rollback-by-export', [CompletionResultType]::ParameterName, 'Declare that the application rolls back with `export_to`, which settles the questions about `raftlog rollback`')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break
@@ -463,6 +464,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'Also print details, how the format was recognised, and how long the command took')
             [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'Also print details, how the format was recognised, and how long the command took')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work on a live copy while the server runs')
+            [CompletionResult]::new('--rollback-by-export', '--rollback-by-export', [CompletionResultType]::ParameterName, 'Declare that the application rolls back with `export_to`, which settles the questions about `raftlog rollback`')
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             break

@@ -407,6 +407,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand -v 'Also print details, how the format was recognised, and how long the command took'
             cand --verbose 'Also print details, how the format was recognised, and how long the command took'
             cand --live 'Work on a live copy while the server runs'
+            cand --rollback-by-export 'Declare that the application rolls back with `export_to`, which settles the questions about `raftlog rollback`'
             cand -h 'Print help (see more with ''--help'')'
             cand --help 'Print help (see more with ''--help'')'
         }
@@ -450,6 +451,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand -v 'Also print details, how the format was recognised, and how long the command took'
             cand --verbose 'Also print details, how the format was recognised, and how long the command took'
             cand --live 'Work on a live copy while the server runs'
+            cand --rollback-by-export 'Declare that the application rolls back with `export_to`, which settles the questions about `raftlog rollback`'
             cand -h 'Print help (see more with ''--help'')'
             cand --help 'Print help (see more with ''--help'')'
         }

@@ -13,6 +13,7 @@ pub(super) mod installing;
 pub(super) mod job;
 pub(super) mod original;
 mod other_tables;
+mod questions;
 mod reading_command;
 mod report;
 mod retiring;
@@ -60,8 +61,9 @@ pub struct Migrate {
     pub in_place: bool,
     /// With --in-place, change nothing and exit with 1 if the log has a warning
     ///
-    /// It also refuses a redb file whose only log is in a table such as log_3, until a flag or a layout
-    /// says whether that number is the name of a group.
+    /// It also exits with 12 while a question about the rollback of a FastLog is open, and for a redb file
+    /// whose only log is in a table such as log_3, until a flag or a layout says whether that number is
+    /// the name of a group.
     #[arg(long, requires = "in_place", hide_short_help = true)]
     pub strict: bool,
     /// Copy each store PATH into DST as the group NAME
@@ -90,6 +92,12 @@ pub struct Migrate {
     pub other_tables_to: Option<PathBuf>,
     #[command(flatten)]
     pub rollback: RollbackArgs,
+    /// Declare that the application rolls back with `export_to`, which settles the questions about
+    /// `raftlog rollback`
+    ///
+    /// The FastLog records this. With --in-place, it also applies to a node that is already converted.
+    #[arg(long, help_heading = REDB, conflicts_with = "group_of", hide_short_help = true)]
+    pub rollback_by_export: bool,
     /// Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)
     #[arg(long, value_name = "LEVEL", allow_negative_numbers = true)]
     #[arg(value_parser = durability(), alias = "raft-duration")]
@@ -143,7 +151,9 @@ pub struct RollbackArgs {
     /// role if the application stores an Option. NAME is a key, or TABLE/KEY; purged=none and
     /// committed=none say that the application stores no such record. ROLE is first-index or
     /// last-index for a key that must be updated to match the log, and other for a key or a table
-    /// that is unrelated to the log. `migrate` records these answers in a FastLog.
+    /// that is unrelated to the log. no-vote=VALUE says what the application stores in a term in which
+    /// it has not voted: absent (no row), null, empty or a number. `migrate` records these answers in a
+    /// FastLog.
     #[arg(long, value_name = "ROLE=NAME", help_heading = REDB)]
     pub redb_key: Vec<NamedKey>,
 }

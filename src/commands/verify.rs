@@ -113,6 +113,7 @@ fn request_of(session: &Session, arguments: &Verify) -> Request {
     request.check.live = session.live_options();
     request.check.open = session.reading_options(arguments.reading);
     request.check.with_sizes = session.flags.output.is_prometheus();
+    request.check.with_rollback = request.check.with_sizes || session.flags.output.is_json();
     request
 }
 

@@ -41,7 +41,10 @@ pub(crate) fn settle_by_stored_layout(state: &mut LogState, store: &dyn Store, g
 /// The layout of the node's redb log, as far as `store`, which was opened with `options`, confirms one.
 pub(crate) fn confirmed_in(store: &dyn Store, options: &OpenOptions) -> Option<ConfirmedLayout> {
     if store.format() != Format::FastLog {
-        return ConfirmedLayout::of(store, None);
+        let mut layout = ConfirmedLayout::of(store, None)?;
+        layout.is_given =
+            LogLayout::given_in(&options.redb).is_some_and(|it| !it.has_guessed_fields());
+        return Some(layout);
     }
     let of_program = || {
         let state = store.state(store.groups().ok()?.first()?).ok()?;

@@ -9,6 +9,10 @@
 //!   each rename, and the digests of the node before and after the change.
 //! - `N/old/` has the replaced files, under the paths that they had in the node.
 //! - `N/new/`, `N/barriers/` and `N/result` are files that are not installed yet.
+//!
+//! `layouts.json` belongs to no change. See [`KeptLayouts`].
+
+mod kept_layouts;
 
 use std::ffi::OsString;
 use std::io;
@@ -24,6 +28,7 @@ use raftlog_store_core::formats::redb::described::ConfirmedLayout;
 use raftlog_vfs::{Fs, OpenMode, parent_of, read_exact_at};
 
 pub use crate::io::paths::resolved;
+pub use kept_layouts::KeptLayouts;
 
 /// The version of the journals that this release writes, and the only one that it reads.
 pub const VERSION: u32 = 1;
@@ -209,6 +214,10 @@ pub struct Journal {
     /// The layout of the node's redb log, which the FastLog or the backup of this change has recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redb_layout: Option<ConfirmedLayout>,
+    /// Whether a rollback has written a table or a record of which raftlog had seen no example. Only the
+    /// application can show that it is right, so the old files may be needed after a start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unconfirmed: bool,
     /// The id of the node's FastLog after the change. Releases up to 0.8.0 did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fastlog_id: Option<String>,
@@ -321,18 +330,8 @@ pub fn all_in(fs: &dyn Fs, home: &Path) -> Result<Vec<Recorded>, StoreError> {
 /// If a journal cannot be read.
 pub fn concerning(fs: &dyn Fs, path: &Path) -> Result<Vec<Recorded>, StoreError> {
     let real = resolved(fs, path);
-    if real.iter().any(|name| name == CHANGES_FOLDER) {
-        return Ok(Vec::new());
-    }
-    // A link may lead out of the node, so the path is also tried as it is written.
-    let written = fs.canonicalize(Path::new(".")).unwrap_or_default().join(path);
-    let above = [&written, &real].map(|path| path.ancestors().take(DEPTH_MAX + 1));
-    let homes = above.into_iter().flatten().filter(|it| fs.list(&it.join(CHANGES_FOLDER)).is_ok());
-    let mut homes: Vec<PathBuf> = homes.map(|home| resolved(fs, home)).collect();
-    homes.sort();
-    homes.dedup();
     let mut changes = Vec::new();
-    for home in homes {
+    for home in homes_of(fs, path, &real) {
         let overlaps =
             |watched: &JournalPath| watched.starts_with(&real) || real.starts_with(&**watched);
         let all = all_in(fs, &home)?.into_iter();
@@ -341,8 +340,40 @@ pub fn concerning(fs: &dyn Fs, path: &Path) -> Result<Vec<Recorded>, StoreError>
     Ok(changes)
 }
 
+/// The directories at or above `path` that have a folder of changes, without links. `real` is `path` without links.
+fn homes_of(fs: &dyn Fs, path: &Path, real: &Path) -> Vec<PathBuf> {
+    if real.iter().any(|name| name == CHANGES_FOLDER) {
+        return Vec::new();
+    }
+    // A link may lead out of the node, so the path is also tried as it is written.
+    let written = fs.canonicalize(Path::new(".")).unwrap_or_default().join(path);
+    let above = [written.as_path(), real].map(|path| path.ancestors().take(DEPTH_MAX + 1));
+    let homes = above.into_iter().flatten().filter(|it| fs.list(&it.join(CHANGES_FOLDER)).is_ok());
+    let mut homes: Vec<PathBuf> = homes.map(|home| resolved(fs, home)).collect();
+    homes.sort();
+    homes.dedup();
+    homes
+}
+
+/// The layout of the redb log at or below `path`: the one that its `changes` record, or else the one that its node
+/// has kept.
+pub fn layout_for(fs: &dyn Fs, path: &Path, changes: &[Recorded]) -> Option<ConfirmedLayout> {
+    let recorded = layout_in(changes);
+    if recorded.as_ref().is_some_and(|layout| layout.is_given) {
+        return recorded;
+    }
+    let real = resolved(fs, path);
+    let mut homes = homes_of(fs, path, &real).into_iter().rev();
+    let kept = homes.find_map(|home| KeptLayouts::read(fs, &home).layout_of(&home, &real));
+    // A later change has read the log with the kept layout, without being told so.
+    let was_given = kept.as_ref().is_some_and(|layout| layout.is_given);
+    let mut layout = recorded.or(kept)?;
+    layout.is_given = was_given;
+    Some(layout)
+}
+
 /// The newest layout that `changes` record, for a command that reads only the node's current log.
-pub(crate) fn layout_in(changes: &[Recorded]) -> Option<ConfirmedLayout> {
+pub fn layout_in(changes: &[Recorded]) -> Option<ConfirmedLayout> {
     let newest = changes.iter().rev().find_map(|change| change.journal.redb_layout.clone());
     newest.map(ConfirmedLayout::not_binding)
 }

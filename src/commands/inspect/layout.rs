@@ -1,10 +1,10 @@
 //! `inspect --layout`: prints how a redb log is read, as a file that `--redb-layout` takes.
 
 use crate::commands::inspect::{Inspect, open_options};
-use crate::migrate::layout_file;
+use crate::migrate::{RealTargets, Request, layout_file, questions_about_layout};
 use crate::store::redb::PrintedLayout;
-use crate::store::redb::described::RecordedLayout;
-use crate::store::{Store, StoreError};
+use crate::store::redb::described::{LogLayout, RecordedLayout};
+use crate::store::{Format, Store, StoreError};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::OutputFormat;
@@ -21,7 +21,7 @@ pub(super) fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
         let failure = Failure::new(Kind::Usage, "a layout can only be printed as TOML");
         return Err(failure.command(context.on_path("inspect") + " --layout"));
     }
-    let (_, opened) = session.open_source(path, &options, &mut source_at(path))?;
+    let (reached, opened) = session.open_source(path, &options, &mut source_at(path))?;
     let found = layout_of(opened.store.as_ref());
     let Some(PrintedLayout { text, doubts, .. }) =
         found.map_err(|error| errors::for_store(error, &context))?
@@ -33,7 +33,13 @@ pub(super) fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
         );
         return Err(Failure::new(Kind::Unsupported, message).command(context.on_path("inspect")));
     };
-    let exit = session.print_text(&text)?;
+    let mut request = Request::to(Format::Redb);
+    if opened.store.format() == Format::Redb {
+        request.redb.layout = session.flags.redb.schema().layout;
+    }
+    let targets = RealTargets { fs: &reached.session.fs, clock: &session.clock };
+    let questions = questions_about_layout(&targets, (&opened).into(), &text, &request);
+    let exit = session.print_text(&(text + &LogLayout::comments_about(&questions)))?;
     for doubt in doubts.iter().filter(|_| !session.flags.messages.quiet) {
         let line = format!(
             "{} {}\n",

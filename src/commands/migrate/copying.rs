@@ -208,6 +208,7 @@ impl Copying<'_> {
         }
         if !usual.expected.is_empty() {
             usual.same_format = sink.redb_format;
+            usual.has_original = listed.unconfirmed.iter().all(|place| place.key.is_some());
         }
         let default_level = opened.store.default_durability();
         report(session, self.job, listed, usual, default_level, None, answer);

@@ -6,7 +6,7 @@ use crate::change::{Changed, Installation, Node};
 use crate::commands::migrate::copying::{Destination, copy, rehearse};
 use crate::commands::migrate::job::Job;
 use crate::commands::migrate::original::Original;
-use crate::commands::migrate::{answering, other_tables, retiring};
+use crate::commands::migrate::{answering, other_tables, questions, retiring};
 use crate::in_place::{Conversion, IMPORT_INSTEAD, Planned, TwoLogs, conditions};
 use crate::migrate::{Occupant, occupant};
 use crate::model::change::Losses;
@@ -18,6 +18,7 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::report::migration::Migrated;
+use crate::ui::report::rollback::Rollback;
 use crate::ui::report::{Exit, durability, findings, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::{Next, Step};
@@ -52,13 +53,7 @@ pub(super) fn in_place(
         return report_no_fastlog(&original, node, answer);
     }
     if conversion.is_done(original.session.fs.as_ref(), &original.opened) {
-        if let Some(answers) = conversion.new_answers(&original.opened) {
-            return answering::record(&conversion, &answers, &original, node, answer);
-        }
-        node.report(Changed::unneeded(), None, answer);
-        answer.text = already_converted_text(&original);
-        answer.next.steps(retiring::step_for_distant_source(session, &original.opened));
-        return Ok(());
+        return on_converted_node(job, &conversion, &original, node, answer);
     }
     let mut conversion =
         conversion.with_recorded_state(original.session.fs.as_ref(), &original.opened);
@@ -75,6 +70,9 @@ pub(super) fn in_place(
     if job.is_strict && answer.exit == Exit::Warnings {
         return Err(refuse_warnings(session, path, &planned, answer));
     }
+    let rollback = answer.result.as_ref().and_then(|result| result.rollback.clone());
+    questions::refuse_open(session, job, path, rollback.as_ref())
+        .inspect_err(|_| forget_copy(answer))?;
     let last_step = planned.left_in_place.as_ref().map(|file| {
         Step::say(format!(
             "{} stays in place, because it may be another node's: if it is not, move it away",
@@ -116,6 +114,30 @@ pub(super) fn in_place(
     }
     node.carry_out(&change, allowed, answer).inspect_err(|_| forget_copy(answer))?;
     finish_steps(answer);
+    Ok(())
+}
+
+/// A node that already has its FastLog only gets the new answers for its rollback.
+fn on_converted_node(
+    job: &Job,
+    conversion: &Conversion,
+    original: &Original<'_>,
+    node: InPlace<'_>,
+    answer: &mut Answer<Migrated>,
+) -> Result<()> {
+    let Original { session, opened, path, .. } = original;
+    let answers = conversion.new_answers(opened);
+    let mut rollback = None;
+    if answers.is_some() || job.is_strict {
+        rollback = Rollback::of(session, opened.into(), &conversion.request);
+    }
+    questions::refuse_open(session, job, path, rollback.as_ref())?;
+    if let Some(answers) = answers {
+        return answering::record(conversion, &answers, rollback, original, node, answer);
+    }
+    node.report(Changed::unneeded(), None, answer);
+    answer.text = already_converted_text(original);
+    answer.next.steps(retiring::step_for_distant_source(session, opened));
     Ok(())
 }
 

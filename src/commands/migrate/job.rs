@@ -167,6 +167,7 @@ fn request(session: &Session, arguments: &Migrate, format: Format) -> Request {
     request.to_redb_schema.clone_from(&arguments.rollback.to_redb_schema);
     request.redb_format = arguments.rollback.redb_format;
     request.redb_keys.clone_from(&arguments.rollback.redb_key);
+    request.rolls_back_by_export = arguments.rollback_by_export;
     request.destined.clone_from(&arguments.destined);
     request
 }
@@ -215,6 +216,7 @@ fn check_flags(session: &Session, arguments: &Migrate, to: Format) -> Result<()>
     let flags = [
         (level_flag, has_level, Format::FastLog),
         ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
+        ("--rollback-by-export", arguments.rollback_by_export, Format::FastLog),
         ("--other-tables-from", arguments.rollback.other_tables_from.is_some(), Format::Redb),
         ("--redb-format", arguments.rollback.redb_format.is_some(), Format::Redb),
         ("--redb-key", has_keys, Format::Redb),

@@ -16,6 +16,8 @@ pub(super) struct UsualNotes {
     pub(super) expected: Vec<String>,
     /// The file format for the one short note that replaces them.
     pub(super) same_format: Option<RedbFormat>,
+    /// Whether raftlog has seen a redb file of this node.
+    pub(super) has_original: bool,
 }
 
 /// Reports the plan of a copy that was refused with this `failure`.
@@ -40,8 +42,11 @@ pub(super) fn report(
     failure: Option<&Failure>,
     answer: &mut Answer<Migrated>,
 ) {
-    let Listed { outcome, unconfirmed, rollback_obstacles, vote_warning, left_out_logs, .. } =
-        listed;
+    let mut rollback = listed.rollback_obstacles.as_deref().map(Rollback::new);
+    if listed.is_read_by_layout {
+        rollback = rollback.map(Rollback::offering_own_records);
+    }
+    let Listed { outcome, unconfirmed, vote_warning, left_out_logs, .. } = listed;
     let Outcome { mut migration, findings } = outcome;
     if let Some(level) = job.unstored_durability {
         migration.plan.notes.push(format!(
@@ -49,7 +54,6 @@ pub(super) fn report(
              the server with --raft-duration {level}"
         ));
     }
-    let rollback = rollback_obstacles.as_deref().map(Rollback::new);
     let shown = shown_in_text(session, job, &migration, &usual, rollback.as_ref());
     // The JSON has every note, whatever the text leaves out.
     if let Some(rollback) = &rollback {
@@ -108,8 +112,9 @@ fn shown_in_text(
         && let Some(format) = usual.same_format
     {
         plan.notes.retain(|note| !usual.expected.contains(note));
-        plan.notes
-            .insert(0, format!("same redb format as the original (version {})", format.number()));
+        let name =
+            if usual.has_original { "same redb format as the original" } else { "redb format" };
+        plan.notes.insert(0, format!("{name} (version {})", format.number()));
     }
     if job.has_assumed_target() {
         "a new log".clone_into(&mut plan.target);

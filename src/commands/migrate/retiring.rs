@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::commands::migrate::job::Job;
+use crate::commands::migrate::questions;
 use crate::in_place::{Conversion, Refusal, Retirement, TwoLogs};
 use crate::model::change::Losses;
 use crate::store::embedded::StoreKind;
@@ -13,6 +14,8 @@ use crate::ui::changing::InPlace;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::migration::Migrated;
+use crate::ui::report::rollback::Rollback;
+use crate::ui::report::table::detail;
 use crate::ui::report::{findings, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
@@ -37,6 +40,8 @@ pub(super) fn retire(
     if job.is_strict {
         refuse_warnings(session, &logs.fastlog, answer)?;
     }
+    let rollback = retirement.obstacles.as_deref().map(Rollback::new);
+    questions::refuse_open(session, job, &logs.fastlog, rollback.as_ref())?;
     let origin = node.origin.clone();
     let changed = node.at_gate(Losses::NONE, |gate, lease, observer| {
         retirement.run(&gate, lease, &origin, observer)
@@ -52,6 +57,11 @@ pub(super) fn retire(
         words::path(&logs.fastlog),
         words::path(&logs.old_log)
     );
+    if let Some(rollback) = rollback.filter(|rollback| rollback.open_count() > 0) {
+        for note in rollback.notes(!session.out.is_brief) {
+            answer.text += &detail("note", &words::escaped_except_backslashes(&note));
+        }
+    }
     node.report(changed, Some(&logs.fastlog), answer);
     Ok(())
 }

@@ -148,7 +148,8 @@ fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
         backup::Source::File(archive.to_owned())
     };
     let options = RestoreOptions { dry_run: false, replace_partial: false };
-    let done = backup::restore(&session.fs, source, scratch, options, &mut session.watch());
+    let done =
+        backup::restore_for_change(&session.fs, source, scratch, options, &mut session.watch());
     let done = done.map_err(|error| failure_of(session, error, archive, scratch))?;
     let is_one_file = done.manifest.directories.is_empty();
     let only_file = if is_one_file { session.fs.list(scratch).ok() } else { None };

@@ -466,6 +466,9 @@ fn samples_of(
     let now = session.clock.wall().as_secs();
     let mut samples =
         metrics::of_verdict(verdict, &report.findings, report.start.as_ref(), (exit, now));
+    if let Some(is_ready) = report.is_rollback_ready {
+        samples.push(("rollback_ready", String::new(), is_ready.into()));
+    }
     samples.extend(match report {
         Report { verdict: Some(of_store), node: Some(node), sizes: Some(sizes), .. } => {
             metrics::of_node(&of_store.format, node, sizes, now)

@@ -21,6 +21,10 @@ const HELP: &[(&str, &str)] = &[
         "will_start",
         "Whether the server will start without data loss: 1 for the answer that applies, else 0.",
     ),
+    (
+        "rollback_ready",
+        "1 if an application's FastLog can return to redb without a further answer.",
+    ),
     ("findings", "Number of findings of a severity."),
     ("findings_by_code", "Number of findings with a code."),
     ("first_index", "Index of the first entry."),

@@ -40,6 +40,10 @@ pub(crate) struct VerdictWithStart {
     /// For a FastLog: the durability level with which it was last opened, which is -1, 0 or 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     durability: Option<i8>,
+    /// For the FastLog of an application: whether it can return to redb without a further answer. `inspect`
+    /// says what is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rollback_ready: Option<bool>,
     /// What can be done. `repair --in-place` carries out the first option.
     options: Vec<WordedOption>,
     /// Only for a data directory: whether its server will start with all its data.
@@ -162,6 +166,7 @@ impl VerdictWithStart {
             state_unchecked: report.is_state_unchecked,
             compaction_unchecked: !report.unexplained_starts.is_empty(),
             durability: report.durability.map(Durability::as_i8),
+            rollback_ready: report.is_rollback_ready,
             options: options.in_json(),
             backup: None,
             start: report.start.clone().map(|value| Advised { remedy: options.remedy(), value }),

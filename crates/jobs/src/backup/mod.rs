@@ -147,6 +147,8 @@ pub use part::Part;
 pub use plain_copy::{precopy, refuse_existing_copy};
 pub use provenance::{MemberSearch, Provenance};
 pub use restore::restore;
+#[doc(hidden)]
+pub use restore::restore_for_change;
 pub use scope::Scope;
 pub(crate) use scope::is_application_data;
 pub use selection::{Exclusion, Selection};

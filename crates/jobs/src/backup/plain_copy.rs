@@ -16,6 +16,7 @@ use crate::backup::verdict::{verdict_at, verdict_without_entries};
 use crate::backup::{Error, MemberSearch, Planned, Request, Stop, io_error};
 use crate::change::{self, duplicate, update_duplicate};
 use crate::event::Observer;
+use crate::store::journal::KeptLayouts;
 use crate::store::target::{PartialTarget, Target};
 use crate::store::{Level, OpenStore, StoreError};
 use crate::vfs::overlay::Overlay;
@@ -201,6 +202,15 @@ fn write(
     let left_out = list.change_folders.iter().chain(&list.file_system_folders);
     for dir in list.directories.iter().map(|dir| &dir.path).chain(left_out) {
         fs.create_dir(&copy_of(dir)).map_err(io_error("create", &copy_of(dir)))?;
+    }
+    // The archive of the copy must record the same layout as that of the node.
+    for folder in &list.change_folders {
+        let layouts = folder.join(KeptLayouts::NAME);
+        if fs.metadata(&layouts).is_ok()
+            && duplicate(fs, &layouts, &copy_of(&layouts), observer).is_err()
+        {
+            return Ok(false);
+        }
     }
     for file in &list.files {
         let place = copy_of(&file.path);

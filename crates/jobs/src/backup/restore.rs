@@ -28,13 +28,14 @@ use crate::backup::read::{
 use crate::backup::{
     Error, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
 };
-use crate::change::{Grant, RecordedAttributes, ServerAccess};
+use crate::change::{Grant, RecordedAttributes, ServerAccess, keep_layout};
 use crate::event::{Observer, Phase};
 use crate::model::remedy::Precaution;
 use crate::model::{Code, FaultKind, Finding, Findings, IoError, Severity};
-use crate::store::StoreError;
+use crate::store::journal::KeptLayouts;
 use crate::store::target::privacy::{Guard, ROOT, allowed_mode, guards_above};
 use crate::store::target::{Sealed, Target, wal_placeholder};
+use crate::store::{Format, StoreError};
 use crate::vfs::{FileKind, Fs, Metadata, OpenMode, Owner, VfsFile, parent_of};
 
 /// A streamed archive is spooled to this file in the partial target, so that it can be verified
@@ -72,6 +73,41 @@ pub fn restore(
     options: RestoreOptions,
     observer: &mut dyn Observer,
 ) -> Result<Restored, Error> {
+    restore_as(Outcome::Node, fs, archive, target, options, observer)
+}
+
+/// Like [`restore`], for files that a change will install in a node. Its journal then records the layout of a redb
+/// log.
+///
+/// # Errors
+/// As [`restore`].
+pub fn restore_for_change(
+    fs: &Arc<dyn Fs>,
+    archive: Source,
+    target: &Path,
+    options: RestoreOptions,
+    observer: &mut dyn Observer,
+) -> Result<Restored, Error> {
+    restore_as(Outcome::Files, fs, archive, target, options, observer)
+}
+
+/// What the restored directory is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    /// A node, which keeps the confirmed layout of its redb log.
+    Node,
+    /// Only the files of the archive.
+    Files,
+}
+
+fn restore_as(
+    outcome: Outcome,
+    fs: &Arc<dyn Fs>,
+    archive: Source,
+    target: &Path,
+    options: RestoreOptions,
+    observer: &mut dyn Observer,
+) -> Result<Restored, Error> {
     refuse_file(fs.as_ref(), target)?;
     let checked = Target::check_to_fill(Arc::clone(fs), target, options.replace_partial)?;
     // The restore replaces the owner and the mode of an existing target.
@@ -80,7 +116,7 @@ pub fn restore(
         Source::File(path) => path.clone(),
         Source::Stream(_) => PathBuf::from("-"),
     };
-    let job = Job { fs, name, target: checked };
+    let job = Job { fs, name, target: checked, outcome };
     let (mut read, manifest) = match archive {
         Source::File(path) => {
             job.target.refuse_overlap(&path)?;
@@ -241,6 +277,7 @@ struct Job<'j> {
     /// The archive name used in error messages.
     name: PathBuf,
     target: Target,
+    outcome: Outcome,
 }
 
 impl Job<'_> {
@@ -382,6 +419,9 @@ impl Job<'_> {
         }
         writer.create_placeholders(manifest)?;
         read.findings.merge(writer.create_links(&read.links)?);
+        if self.outcome == Outcome::Node {
+            writer.keep_layout(manifest)?;
+        }
         writer.finish_directories(manifest, default_mode)?;
         sealed.publish()?;
         Ok(())
@@ -447,6 +487,28 @@ impl FileWriter<'_> {
                     .map_err(io_error("create", &path))?;
             }
         }
+        Ok(())
+    }
+
+    /// Gives the restored node the layout in the manifest, unless its redb log can do without.
+    fn keep_layout(&self, manifest: &Manifest) -> Result<(), Error> {
+        let Some(layout) = &manifest.redb_layout else { return Ok(()) };
+        let files = manifest.files.iter().map(|line| self.paths.below(self.root, &line.path));
+        if manifest.format != Format::Redb.as_str() || !layout.must_stay_with(self.fs, files) {
+            return Ok(());
+        }
+        let own = self.fs.metadata(self.root).map_err(io_error("access", self.root))?;
+        let top = manifest.directories.iter().find(|line| line.path == DATA_NAME);
+        let top = top.and_then(|line| line.attributes().ok());
+        let owner = top.as_ref().and_then(|top| top.owner).unwrap_or(own.owner);
+        let path = KeptLayouts::file(self.root);
+        keep_layout(self.fs, self.root, Path::new(""), layout.clone(), owner)
+            .map_err(io_error("write", &path))?;
+        // The restored directory is still private, so it cannot show who may read the layout.
+        let mode = top.map_or(PRIVATE_MODE, |top| top.mode);
+        let _stays_private =
+            self.fs.hand_over(parent_of(&path), owner, mode & 0o775 | PRIVATE_MODE);
+        let _stays_private = self.fs.hand_over(&path, owner, mode & 0o644 | 0o600);
         Ok(())
     }
 

@@ -22,6 +22,7 @@ use crate::deleted_files::stores_in_use;
 use crate::migrate::layout_file::confirmed_in;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, Severity};
+use crate::store::journal;
 use crate::store::node_files::NodeFiles;
 use crate::store::redb::described::ConfirmedLayout;
 use crate::store::servers::{self, Advisor};
@@ -109,8 +110,7 @@ pub(super) fn lock(
         // As with damage, the archive is still made, so the backup only warns.
         findings.push(finding.clone().as_severity(Severity::Warning));
     }
-    let redb_layout =
-        stores.iter().flatten().find_map(|opened| confirmed_in(opened.store.as_ref(), options));
+    let redb_layout = stores.iter().flatten().find_map(|opened| layout_of(fs, opened, options));
     Ok(LockedSource {
         redb_layout,
         path: path.to_owned(),
@@ -292,4 +292,13 @@ impl LockedSource {
             Some((path, what)) => Err(Error::Changed { path, what }),
         }
     }
+}
+
+/// The layout for the manifest. It counts as given if the node records it as given.
+fn layout_of(fs: &dyn Fs, opened: &OpenStore, options: &OpenOptions) -> Option<ConfirmedLayout> {
+    let mut layout = confirmed_in(opened.store.as_ref(), options)?;
+    let log = &opened.description.store;
+    let changes = journal::concerning(fs, log).unwrap_or_default();
+    layout.is_given |= journal::layout_for(fs, log, &changes).is_some_and(|own| own.is_given);
+    Some(layout)
 }

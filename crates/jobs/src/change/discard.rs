@@ -6,6 +6,7 @@
 //! 4. Nothing is deleted if the node may be a copy whose original needs the old files (`links`).
 //! 5. The copies of moved files are durable before anything is removed, and the journal of a change is
 //!    removed after its files.
+//! 6. A confirmed layout outlasts the journals (`kept_layout`).
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -60,6 +61,10 @@ pub struct Discarded {
     /// are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed_groups: Vec<String>,
+    /// Present if the last change is a rollback that has written a table or a record of which raftlog had seen
+    /// no example. Its old files are needed if the application cannot read the result.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed_rollback: bool,
 }
 
 /// The directories and files that hold what `change` has replaced.
@@ -191,6 +196,9 @@ impl Node {
             bytes: size_of(fs, &kept),
             imported_stores,
             behind_links: self.behind_links(&changed_paths),
+            unconfirmed_rollback: self.changes.last().is_some_and(|change| {
+                change.status == Status::Applied && change.journal.is_unconfirmed
+            }),
             ..Discarded::default()
         };
         if to.is_none() && self.changes.iter().any(|change| self.may_keep_original(change)) {
@@ -202,6 +210,7 @@ impl Node {
             return Ok(discarded);
         }
 
+        self.keep_layout_of_journals()?;
         if let Some(to) = to {
             for change in live {
                 let suffix = format!(".before-{}", change.number);

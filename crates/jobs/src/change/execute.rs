@@ -136,6 +136,7 @@ impl Lease<'_> {
             needs_leader: Some(change.needs_leader),
             position: change.position.clone(),
             redb_layout: change.redb_layout.clone(),
+            is_unconfirmed: change.is_unconfirmed,
             fastlog_id: change.fastlog_id.clone(),
             ..Journal::default()
         }

@@ -44,6 +44,7 @@ mod installation;
 mod interrupted;
 mod inventory;
 mod journal_paths;
+mod kept_layout;
 pub(crate) mod later_writes;
 mod lease;
 mod links;
@@ -81,6 +82,7 @@ pub use error::Error;
 pub(crate) use files::{copy_unchecked, duplicate, update_duplicate};
 pub use imported::ImportedStore;
 pub use installation::{Fingerprint, Installation, replace_with_placeholder};
+pub(crate) use kept_layout::keep_layout;
 pub use later_writes::later_writes_script;
 pub use lease::Lease;
 pub(crate) use node::place_of_log;
@@ -141,6 +143,8 @@ pub struct Change {
     pub(crate) replaces_other_file: bool,
     /// See [`Journal::redb_layout`](crate::store::journal::Journal::redb_layout).
     pub(crate) redb_layout: Option<ConfirmedLayout>,
+    /// See [`Journal::is_unconfirmed`](crate::store::journal::Journal::is_unconfirmed).
+    pub(crate) is_unconfirmed: bool,
     /// See [`Journal::fastlog_id`](crate::store::journal::Journal::fastlog_id).
     pub(crate) fastlog_id: Option<String>,
     /// Which of its logs the node continues with. The job has compared the other logs with this log.

@@ -170,7 +170,7 @@ pub(super) fn share(fs: &dyn Fs, anchor: &Path, path: &Path, owner: Owner) {
 
 /// A group that may change the node in `anchor` may also add its changes to the `folder` of changes. On a
 /// volume of root, the server's user has no other access.
-fn let_group_add_changes(fs: &dyn Fs, anchor: &Path, folder: &Path) {
+pub(super) fn let_group_add_changes(fs: &dyn Fs, anchor: &Path, folder: &Path) {
     const GROUP_WRITE_AND_STICKY: u32 = 0o1020;
     if let (Ok(anchor), Ok(found)) = (fs.metadata(anchor), fs.metadata(folder))
         && anchor.owner.gid == found.owner.gid

@@ -10,20 +10,43 @@ use crate::model::change::Action;
 use crate::store::embedded::Answers;
 use crate::store::open::app_files::states_of;
 use crate::store::redb::described::LogLayout;
-use crate::store::{Format, OpenStore};
+use crate::store::{Format, Input, OpenStore, Store, StoreError};
 
 #[doc(hidden)]
 impl Conversion {
     /// The answers in the request, unless the converted `log` already has them all.
     pub fn new_answers(&self, log: &OpenStore) -> Option<Answers> {
-        let Request { redb_keys, redb, .. } = &self.request;
-        let answers = Answers { keys: redb_keys.clone(), layout: LogLayout::given_in(redb) };
+        self.answers_new_to(log.store.as_ref())
+    }
+
+    pub(super) fn answers_new_to(&self, log: &dyn Store) -> Option<Answers> {
+        let answers = Answers {
+            keys: self.request.redb_keys.clone(),
+            layout: LogLayout::given_in(&self.request.redb),
+            rolls_back_by_export: self.request.rolls_back_by_export,
+        };
         let is_new = |state: &LogState| {
             let supplied =
                 layout_file::text_in(state).and_then(|text| layout_file::parse(&text).ok());
             answers.are_new_to(state, supplied.as_ref())
         };
-        states_of(log.store.as_ref()).iter().any(|(_, state)| is_new(state)).then_some(answers)
+        states_of(log).iter().any(|(_, state)| is_new(state)).then_some(answers)
+    }
+
+    /// Refuses answers that contradict the FastLog `log`, or that it cannot record.
+    pub(super) fn refuse_unusable_answers(
+        &self,
+        gate: &Gate<'_>,
+        log: Input<'_>,
+    ) -> Result<(), StoreError> {
+        let rollback = Request { to: Format::Redb, ..self.request.clone() };
+        migrate::refuse_wrong_answers(gate.fs.as_ref(), &rollback, log)?;
+        if states_of(log.store).iter().all(|(_, state)| Answers::fit_into(state)) {
+            return Ok(());
+        }
+        let what = "raftlog cannot save rollback flags in this FastLog, because their place holds the \
+             metadata of another format";
+        Err(refused(&log.description.store, what, "pass these flags again when you roll back"))
     }
 
     /// Replaces the files of `log` with a copy that has these `answers`.
@@ -39,14 +62,8 @@ impl Conversion {
         answers: &Answers,
         observer: &mut dyn Observer,
     ) -> Result<Changed, gate::Error> {
-        let rollback = Request { to: Format::Redb, ..self.request.clone() };
-        migrate::refuse_wrong_answers(gate.fs.as_ref(), &rollback, log.into())?;
+        self.refuse_unusable_answers(gate, log.into())?;
         let fastlog = &log.description.store;
-        if !states_of(log.store.as_ref()).iter().all(|(_, state)| Answers::fit_into(state)) {
-            let what = "raftlog cannot save rollback flags in this FastLog, because their place holds the \
-                 metadata of another format";
-            return Err(refused(fastlog, what, "pass these flags again when you roll back").into());
-        }
         let copy = lease.scratch(gate.dry_run)?;
         let actions = if gate.dry_run {
             vec![Action::Install { new: copy, at: fastlog.clone() }]

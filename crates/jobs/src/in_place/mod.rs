@@ -306,6 +306,7 @@ impl Conversion {
         let settings = (durability, time_form, to_redb_schema, redb_format);
         let layout = LogLayout::given_in(&self.request.redb).map(|layout| layout.printed().text);
         let mut answers = Vec::from_iter(self.request.redb_keys.iter().map(ToString::to_string));
+        answers.extend(self.request.rolls_back_by_export.then(|| "export".to_owned()));
         answers.extend(layout.map(|text| format!("{:08x}", crc32(text.as_bytes()))));
         let paths = [&self.target, &self.other_tables_to, &self.other_tables_from];
         Origin::new("migrate", format!("{to} {paths:?} {settings:?}{}", answers.join(" ")))

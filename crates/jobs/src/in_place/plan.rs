@@ -54,6 +54,8 @@ pub struct Planned {
     replaces_file: bool,
     /// The files that leave the node together with the old log.
     retired: Vec<PathBuf>,
+    /// The layout of the new redb log, if an answer in the request changes how it is read.
+    answered_layout: Option<ConfirmedLayout>,
 }
 
 impl Planned {
@@ -164,9 +166,14 @@ impl Conversion {
         let merges_place =
             self.other_tables_from.as_ref().is_some_and(|file| is_same_place(fs, file, &place));
         let mut replaces_file = merges_place;
+        let mut answered_layout = None;
         if let Some(files) = &rolled_back {
             files.refuse_other_node(fs, &place)?;
             let layout = confirmed_in(source.store.as_ref(), gate.open);
+            let answered = layout.clone().and_then(|it| it.with_answers(&self.request.redb_keys));
+            if answered != layout {
+                answered_layout = answered;
+            }
             let open = &ConfirmedLayout::added_to(layout.as_ref(), gate.open);
             let gate = &Gate { open, ..*gate };
             replaces_file |= is_old_log(gate, files, source, &place);
@@ -192,6 +199,7 @@ impl Conversion {
             takes_old_path,
             replaces_file,
             retired: Vec::new(),
+            answered_layout,
         };
         if let Some(file) = &self.other_tables_to {
             migrate::refuse_leftover_state(fs, file)?;
@@ -261,6 +269,8 @@ impl Conversion {
             installation.change(node, &self.open_options())?
         };
         change.conditions = conditions;
+        change.redb_layout = planned.answered_layout;
+        change.is_unconfirmed = copied.is_unconfirmed;
         change.groups_that_lose_position = copied.groups_that_lose_position();
         change.losses = copied.losses_of_node();
         if own.format == to || !self.request.accept.is_empty() {

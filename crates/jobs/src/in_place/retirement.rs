@@ -9,7 +9,8 @@
 //!    the FastLog of the original;
 //! 2. a redb file that is damaged, or has entries that the FastLog lacks;
 //! 3. a retirement that could lose the state machine or the newer vote (`new_file`);
-//! 4. a disk without room for the new files.
+//! 4. a disk without room for the new files;
+//! 5. an answer for the rollback that contradicts the FastLog.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,8 +24,9 @@ use crate::gate::{self, Gate};
 use crate::layout_file;
 use crate::migrate::{self, LossName, watched};
 use crate::model::change::Action;
-use crate::model::{IoError, Severity};
+use crate::model::{GroupId, IoError, LogState, Severity};
 use crate::rehearsal;
+use crate::store::embedded::{Answers, Obstacle};
 use crate::store::fastlog::FastLogStore;
 use crate::store::open::app_files::{
     AppFiles, OldFile, StateMachineIn, app_files_at, has_run, is_same_place, states_of,
@@ -32,7 +34,7 @@ use crate::store::open::app_files::{
 use crate::store::redb::described::LogLayout;
 use crate::store::redb::other_tables::{Progress, Whereabouts};
 use crate::store::target::Target;
-use crate::store::{Format, Store, StoreError, unused_name};
+use crate::store::{Format, Input, Recognised, Store, StoreError, unused_name};
 use crate::vfs::{Fs, parent_of};
 
 /// Why the redb file cannot be retired.
@@ -80,6 +82,10 @@ pub struct Retirement<'r> {
     other_tables: Option<Whereabouts>,
     /// What the operator must observe afterwards.
     conditions: Vec<String>,
+    /// The answers for the rollback that the FastLog lacks.
+    answers: Option<Answers>,
+    /// What a rollback will meet afterwards. `None` if the log is not an application's.
+    pub obstacles: Option<Vec<Obstacle>>,
 }
 
 impl<'r> Retirement<'r> {
@@ -135,7 +141,26 @@ impl<'r> Retirement<'r> {
         let mut conditions = vec![start_on_fastlog(old_log, state, gate.dry_run)];
         conditions.extend(moved_to.and_then(|file| about_votes(&old, file)));
         drop(old);
-        Ok(Retirement { logs, fastlog, files, layout, moved_to, other_tables, conditions })
+
+        let description = &Recognised::of(&logs.fastlog, Format::FastLog);
+        let opened = Input { store: &fastlog, description, snapshots: None };
+        let answers = conversion.answers_new_to(&fastlog);
+        if answers.is_some() {
+            conversion.refuse_unusable_answers(gate, opened)?;
+        }
+        // The other checks of a rollback are about the files of the node, which this change replaces.
+        let obstacles = migrate::planned_obstacles(fs, opened, &conversion.request);
+        Ok(Retirement {
+            logs,
+            fastlog,
+            files,
+            layout,
+            moved_to,
+            other_tables,
+            conditions,
+            answers,
+            obstacles,
+        })
     }
 
     /// Carries out the change, or only checks it in a dry run.
@@ -180,7 +205,12 @@ impl<'r> Retirement<'r> {
         let old = OldFile::open(gate.fs, old_log, &self.fastlog, self.layout.as_ref())?;
         let state = if self.other_tables.is_some() { self.moved_to } else { None };
         let record = old.record(&self.files, state);
-        let amend = |group: &_, state: &mut _| old.amend(group, state, &record, self.other_tables);
+        let amend = |group: &GroupId, state: &mut LogState| {
+            old.amend(group, state, &record, self.other_tables);
+            if let Some(answers) = &self.answers {
+                answers.record_in(state);
+            }
+        };
         let copy = lease.scratch(gate.dry_run)?;
         let mut actions = amended_copy::write(gate.fs, fastlog, &copy, &amend, observer)?;
         if let Some(file) = self.moved_to {

@@ -118,8 +118,10 @@ pub use plan::{Compared, Copied, GroupPlan, Loss, Migration, Plan};
 pub use request::Listed;
 pub use request::Request;
 #[doc(hidden)]
-pub use rollback::{groups_with_unproven_snapshot, rollback_obstacles};
+pub use rollback::{groups_with_unproven_snapshot, questions_about_layout, rollback_obstacles};
 pub(crate) use rollback::{notes_about_unknown_rows, recorded_state, refuse_wrong_answers};
+
+pub(crate) use rollback::{is_rollback_ready, planned_obstacles};
 
 pub(crate) use rollback::is_refused_by_adapter;
 #[doc(hidden)]
@@ -389,6 +391,8 @@ struct Task<'t> {
     loss_in_node: Option<&'t ExplainedLoss>,
     /// For a log that leaves redb: what its rollback will need.
     forecast: Option<&'t Forecast>,
+    /// See [`Request::is_forecast`].
+    is_forecast: bool,
 }
 
 impl<'t> Task<'t> {
@@ -411,6 +415,7 @@ impl<'t> Task<'t> {
             destined: None,
             loss_in_node: None,
             forecast: None,
+            is_forecast: false,
         }
     }
 

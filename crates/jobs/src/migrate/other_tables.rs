@@ -77,6 +77,16 @@ impl<'p> OtherTables<'p> {
         })
     }
 
+    /// Opens the file for a forecast, while the application may be using it.
+    pub(super) fn peek(self, fs: &dyn Fs) -> Result<SecondFile<'p>, StoreError> {
+        Ok(match self {
+            OtherTables::To(target) => SecondFile::To(target),
+            OtherTables::From(path, _) => {
+                SecondFile::From(path, Arc::new(StateFile::peek(fs, path)?))
+            }
+        })
+    }
+
     pub(super) fn open(
         self,
         fs: &dyn Fs,

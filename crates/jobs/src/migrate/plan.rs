@@ -41,6 +41,10 @@ pub struct Plan {
     pub space_needed_bytes: u64,
     /// Free bytes on the target's file system; null if unknown.
     pub space_free_bytes: Option<u64>,
+    /// Whether a rollback writes a table or a record of which raftlog has seen no example.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub is_unconfirmed: bool,
 }
 
 /// The part of a plan that covers one Raft group.

@@ -60,6 +60,12 @@ pub(super) fn plan<'t>(
         maker.refuse_group(options, target.path(), written)?;
     }
 
+    if task.is_forecast {
+        planner.read_ends()?;
+        let Draft { groups, outcome, .. } = planner.finish().check(options, None, target)?;
+        return Ok(Planned { groups, outcome, early_copy: EarlyCopy::new(task, target, None) });
+    }
+
     let mut early_copy = EarlyCopy::new(task, target, planner.room_for_early_copy(sharing, target));
     let mut observer = early_copy.progress(observer);
     planner.read(sharing, &mut early_copy, &mut observer)?;
@@ -178,6 +184,7 @@ fn empty_plan(task: Task<'_>, target: &Target, space: SpaceEstimator) -> Plan {
         // A first estimate from the size of the source. `Planner::read` replaces it.
         space_needed_bytes: space.file_bytes(source_bytes),
         space_free_bytes: target.fs().free_bytes(parent_of(target.path())).ok().flatten(),
+        is_unconfirmed: false,
     }
 }
 
@@ -291,6 +298,22 @@ impl<'p> Planner<'p> {
             || errors.any(|code| is_refused(code, self.options))
             || self.losses.counts.keys().any(|loss| !is_accepted_loss(*loss, self.options))
             || self.groups.iter().any(|group| stands_against(group, self.options))
+    }
+
+    /// Takes the place of [`Planner::read`] in a forecast.
+    fn read_ends(&mut self) -> Result<(), Error> {
+        for group in &mut self.groups {
+            let ends = group.bounds().into_iter().flat_map(|all| [all.first(), all.last()]);
+            for index in ends {
+                let mut entries =
+                    self.source.store.entries(&group.id, IndexRange::single(index))?;
+                entries.next().transpose()?;
+            }
+            group.finish(None);
+        }
+        // The free space of today says nothing about the day of the rollback.
+        self.plan.space_free_bytes = None;
+        Ok(())
     }
 
     /// Reads the source, checks it as `verify` does, and counts what would be lost.

@@ -56,11 +56,17 @@ pub struct Request {
     /// The program's keys, for a FastLog that goes to redb. A conversion to FastLog records them.
     #[doc(hidden)]
     pub redb_keys: Vec<NamedKey>,
+    /// For a conversion to FastLog: declares that the application rolls back with `export_to`, which settles
+    /// the questions about `raftlog rollback`. The FastLog records it.
+    pub rolls_back_by_export: bool,
     /// How the notes of the plan quote findings.
     pub wording: Wording,
     /// Where the new files will be installed, if not where they are written.
     #[doc(hidden)]
     pub destined: Option<Destined>,
+    /// Whether this dry run only serves a forecast. It then takes no lock, and reads only the records and each
+    /// group's first and last entry.
+    pub(crate) is_forecast: bool,
 }
 
 const NO_VOTE: &str = "the new log has no term and no vote: the application must keep reading them from \
@@ -76,6 +82,9 @@ pub struct Listed {
     pub unconfirmed: Vec<Unconfirmed>,
     /// What the rollback of a conversion from redb will need. `None` for any other conversion.
     pub rollback_obstacles: Option<Vec<Obstacle>>,
+    /// Whether the source is a redb log that is read by a layout.
+    #[doc(hidden)]
+    pub is_read_by_layout: bool,
     /// The warning for a converted log that has entries, but no term and no vote.
     pub vote_warning: Option<&'static str>,
     /// How many other logs of the source, or tables that look like them, the target lacks. A note says which.
@@ -89,6 +98,7 @@ impl From<Outcome> for Listed {
             outcome,
             unconfirmed: Vec::new(),
             rollback_obstacles: None,
+            is_read_by_layout: false,
             vote_warning: None,
             left_out_logs: 0,
         }
@@ -118,8 +128,10 @@ impl Request {
             to_redb_schema: None,
             redb_format: None,
             redb_keys: Vec::new(),
+            rolls_back_by_export: false,
             wording: facts_only,
             destined: None,
+            is_forecast: false,
         }
     }
 
@@ -258,6 +270,7 @@ impl Request {
             destined: self.destined.as_ref(),
             loss_in_node,
             forecast: forecast.as_ref(),
+            is_forecast: self.is_forecast,
         };
         let mut migrated = task.run(target, second_file, observer);
 
@@ -265,6 +278,7 @@ impl Request {
             advise(opened, &mut outcome.findings);
         }
         let mut outcome = migrated?;
+        outcome.migration.plan.is_unconfirmed = !unconfirmed.is_empty();
         let left_out = self.left_out(targets.fs.as_ref(), opened);
         let left_out_logs = left_out.as_ref().map_or(0, |left_out| left_out.count);
         outcome.migration.plan.notes.extend(self.notes(opened, left_out));
@@ -283,7 +297,14 @@ impl Request {
         )?);
         let vote_warning =
             if lacks_term && reports_missing_term(&outcome) { Some(NO_VOTE) } else { None };
-        Ok(Listed { outcome, unconfirmed, rollback_obstacles, vote_warning, left_out_logs })
+        Ok(Listed {
+            outcome,
+            unconfirmed,
+            rollback_obstacles,
+            is_read_by_layout: rollback::is_read_by_layout(opened.store),
+            vote_warning,
+            left_out_logs,
+        })
     }
 
     /// Whether the migration is refused because the target needs decoded entries, and the source has

@@ -43,6 +43,7 @@ pub(super) fn resolve<'p>(
     LogLayout::refuse_guesses_in(&request.redb)?;
     let is_split = matches!(other_tables, Some(OtherTables::To(_)));
     let second_file = match other_tables {
+        Some(file) if request.is_forecast => Some(file.peek(fs)?),
         Some(file) => Some(file.open(fs, targets.clock, observer)?),
         None => None,
     };
@@ -50,7 +51,7 @@ pub(super) fn resolve<'p>(
     rollback.file = second_file.as_ref().and_then(SecondFile::state_file);
     let options = resolve_options(request, opened, &rollback)?;
     let server = server_of(opened);
-    let forecast = rollback::forecast(fs, request, source, is_split)?;
+    let forecast = rollback::forecast(targets, request, source, is_split)?;
     let node = opened.app_files(fs);
     let unconfirmed = unconfirmed(fs, source, &options, &rollback, node.as_ref())?;
     let changes_format = request.to != source.store.format();
@@ -89,7 +90,7 @@ fn time_form(request: &Request, opened: Input<'_>) -> Option<TimeForm> {
 
 /// By default a redb target inherits the schema, tables, file format and file names of its *origin*:
 /// the redb file that the source is, or from which the source was converted.
-fn sink_options(
+pub(super) fn sink_options(
     request: &Request,
     store: &dyn Store,
     rollback: &Instructions,

@@ -12,12 +12,13 @@
 mod forecast;
 mod imported;
 mod node;
+mod trial;
 
 use std::path::Path;
 
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::resolve::resolve_options;
-use crate::migrate::{LossName, Options, Request, Source, layout_file};
+use crate::migrate::{LossName, Options, RealTargets, Request, Source, layout_file};
 use crate::model::{Code, Finding, GroupId, IndexRange, Severity};
 use crate::node::describe_groups;
 use crate::store::codec::ValueCodec;
@@ -25,19 +26,25 @@ use crate::store::embedded::{
     Declarations, Forecast, Instructions, Obstacle, Omission, Rollback, USE_IMPORT_FROM,
 };
 use crate::store::open::app_files::{newer_votes_in, take_newer_vote};
-use crate::store::redb::described::LogLayout;
+use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
 use crate::store::redb::other_tables::LogView;
-use crate::store::{Format, Input, LogSource, StoreError};
+use crate::store::{Format, Input, LogSource, Store, StoreError};
 use crate::vfs::Fs;
 
 pub(super) use forecast::warning_about_start;
-pub use forecast::{groups_with_unproven_snapshot, rollback_obstacles};
-pub(crate) use forecast::{is_refused_by_adapter, notes_about_unknown_rows};
+pub use forecast::{groups_with_unproven_snapshot, questions_about_layout, rollback_obstacles};
+pub(crate) use forecast::{
+    is_refused_by_adapter, is_rollback_ready, notes_about_unknown_rows, planned_obstacles,
+};
 pub(super) use node::NodeRollback;
 pub(crate) use node::recorded_state;
 
 fn is_rollback(source: Source<'_>, to: Format) -> bool {
     source.store.format() == Format::FastLog && to == Format::Redb
+}
+
+pub(super) fn is_read_by_layout(store: &dyn Store) -> bool {
+    store.format() == Format::Redb && store.profile().schema == SCHEMA_NAME
 }
 
 /// The FastLog as its application would hold it in redb. `None` unless this is a rollback.
@@ -101,6 +108,7 @@ pub(super) fn instructions(
         keys: request.redb_keys.clone(),
         accepts_documented_keys: schema.is_some(),
         accepted: accepted_omissions(&request.allow_loss),
+        rolls_back_by_export: request.rolls_back_by_export,
         ..Instructions::default()
     })
 }
@@ -160,13 +168,18 @@ fn recorded_layout(
 /// What `request` says about a log that leaves redb without a split.
 fn declarations(request: &Request) -> Declarations {
     let has_layout = LogLayout::given_in(&request.redb).is_some();
-    Declarations { keys: request.redb_keys.clone(), has_layout, is_split: false }
+    Declarations {
+        keys: request.redb_keys.clone(),
+        has_layout,
+        is_split: false,
+        rolls_back_by_export: request.rolls_back_by_export,
+    }
 }
 
 /// What a later rollback will need. `None` unless a log goes from redb to FastLog. Refuses a log that
 /// would leave redb without its members, or with only a part of each row.
 pub(super) fn forecast(
-    fs: &dyn Fs,
+    targets: &RealTargets<'_>,
     request: &Request,
     source: Source<'_>,
     is_split: bool,
@@ -175,15 +188,18 @@ pub(super) fn forecast(
         return Ok(None);
     }
     if source.store.format() != Format::Redb {
-        if request.redb_keys.is_empty() {
+        if request.redb_keys.is_empty() && !request.rolls_back_by_export {
             return Ok(None);
         }
-        let what =
-            "--redb-key does not apply to this conversion, because its source is not a redb file"
-                .to_owned();
-        let next_step = "omit --redb-key. To save a key name on a node that is already converted, use \
-            --redb-key with --in-place and no other flag";
-        return Err(refusal(source, what, next_step));
+        let flag = if request.rolls_back_by_export { "--rollback-by-export" } else { "--redb-key" };
+        let what = format!(
+            "{flag} does not apply to this conversion, because its source is not a redb file"
+        );
+        let next_step = format!(
+            "omit {flag}. To save this answer on a node that is already converted, use {flag} with \
+             --in-place and no other flag"
+        );
+        return Err(refusal(source, what, &next_step));
     }
     let is_json = source.store.profile().schema == ValueCodec::JsonObject.as_str();
     if is_json && !request.redb.names_encoding() {
@@ -195,7 +211,7 @@ pub(super) fn forecast(
     }
     let declarations = Declarations { is_split, ..declarations(request) };
     let forecast =
-        match forecast::before_conversion(fs, source.store, request.group.as_ref(), declarations) {
+        match forecast::of_conversion(targets, source, request.group.as_ref(), declarations) {
             Ok(forecast) => forecast,
             Err(error @ (StoreError::Io(_) | StoreError::Refused { .. })) => return Err(error),
             // The plan reports damage.

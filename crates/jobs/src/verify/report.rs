@@ -56,6 +56,9 @@ pub struct Report {
     pub saving: Option<Saving>,
     /// See [`with_sizes`](super::Request::with_sizes).
     pub sizes: Option<Sizes>,
+    /// For the FastLog of an application, with [`with_rollback`](super::Request::with_rollback): whether it
+    /// can return to redb without a further answer.
+    pub is_rollback_ready: Option<bool>,
 }
 
 /// What a monitor wants to know besides the verdict.

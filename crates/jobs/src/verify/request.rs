@@ -33,6 +33,8 @@ pub struct Request {
     pub live: Option<live::Options>,
     /// Whether to measure [`Report::sizes`] too.
     pub with_sizes: bool,
+    /// Whether to find out [`Report::is_rollback_ready`] too.
+    pub with_rollback: bool,
     /// The directory into which a compressed or zipped snapshot is unpacked, as a file without a name.
     pub scratch: PathBuf,
     /// Whether the files are only a preview, whose owners and free space mean nothing.
@@ -48,6 +50,7 @@ impl Default for Request {
             open: OpenOptions::default(),
             live: None,
             with_sizes: false,
+            with_rollback: false,
             scratch: std::env::temp_dir(),
             is_preview: false,
         }

@@ -120,6 +120,12 @@ impl Target {
         Target { is_filled, ..Target::unchecked(fs, path, replace_partial) }.checked()
     }
 
+    /// A target for a forecast, which writes nothing, and so needs neither a claim nor write access.
+    #[doc(hidden)]
+    pub fn never_written(fs: Arc<dyn Fs>, path: &Path) -> Target {
+        Target::unchecked(fs, path, false)
+    }
+
     /// The directory in which the files are written.
     pub fn work_dir(&self) -> &Path {
         if self.is_filled { &self.path } else { parent_of(&self.path) }

@@ -314,16 +314,16 @@ impl Opener<'_> {
         Ok(opened)
     }
 
-    /// The layout for reading a redb `log`, if the journal of a change or the FastLog beside the log
-    /// has recorded one.
+    /// The layout for reading a redb `log`, if its node or the FastLog beside the log has recorded one.
     fn layout_of_node(self, log: &Recognised) -> Result<Option<ConfirmedLayout>, StoreError> {
         if log.format != Format::Redb || self.options.redb.has_schema() {
             return Ok(None);
         }
-        let of_change = journal::layout_in(&journal::concerning(self.fs.as_ref(), &log.store)?);
+        let changes = journal::concerning(self.fs.as_ref(), &log.store)?;
+        let recorded = journal::layout_for(self.fs.as_ref(), &log.store, &changes);
         let beside = app_files::usual_fastlog(&log.store);
-        if of_change.is_some() || self.options.alone || self.fs.list(&beside).is_err() {
-            return Ok(of_change);
+        if recorded.is_some() || self.options.alone || self.fs.list(&beside).is_err() {
+            return Ok(recorded);
         }
         // Without a readable FastLog, the redb log is still opened. If it needs a layout, the error says so.
         let fastlog = FastLogStore::open_watched(self.fs, &beside, true, &mut unwatched).ok();

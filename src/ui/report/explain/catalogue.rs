@@ -114,6 +114,13 @@ pub(super) const CONCEPTS: &[Concept] = &[
         related: "rollback-refused layout purge-mark adapter",
     },
     Concept {
+        name: "questions",
+        title: "The questions about a rollback",
+        aliases: "question, open question, no-vote, no vote, rollback-by-export",
+        parts: &[Text(REDB, "Answer the questions")],
+        related: "rollback layout",
+    },
+    Concept {
         name: "rollback-refused",
         title: "If a rollback is refused",
         aliases: "refused rollback, rollback limits, redb-key",

@@ -8,6 +8,7 @@ use crate::backup::manifest::Verdict;
 use crate::backup::missing_state::{left_out_fault, left_out_of_application};
 use crate::backup::{Error, io_error};
 use crate::model::{Code, Finding, Findings, Severity};
+use crate::store::journal::KeptLayouts;
 use crate::store::{OpenStore, Recognised, StoreError, place_of};
 use crate::vfs::{FileKind, Fs};
 
@@ -33,16 +34,21 @@ pub(super) fn findings_about_omissions(
         let is_about_folder = |finding: &&Finding| finding.file() == Some(folder);
         findings.extend(description.findings.iter().filter(is_about_folder).cloned());
     }
-    findings.extend(folders_left_out(list));
+    findings.extend(folders_left_out(fs, list));
     findings
 }
 
 /// A note for each folder of the file system or of raftlog, which a backup does not pack.
-fn folders_left_out(list: &FileList) -> impl Iterator<Item = Finding> {
+fn folders_left_out(fs: &dyn Fs, list: &FileList) -> impl Iterator<Item = Finding> {
     let of_file_system = list.file_system_folders.iter().map(move |folder| {
         note("this folder belongs to the file system, and is not in the archive", folder)
     });
-    let of_changes = list.change_folders.iter().map(move |folder| {
+    // The manifest has the layout that a node has kept.
+    let has_only_layout = move |folder: &Path| {
+        fs.list(folder).is_ok_and(|files| files == [folder.join(KeptLayouts::NAME)])
+    };
+    let with_old_files = list.change_folders.iter().filter(move |folder| !has_only_layout(folder));
+    let of_changes = with_old_files.map(move |folder| {
         note("the old files that raftlog has kept for rollback are not in the archive", folder)
     });
     of_file_system.chain(of_changes)

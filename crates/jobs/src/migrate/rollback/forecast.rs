@@ -2,20 +2,26 @@
 //!
 //! Since the conversion, the application may have supplied a layout, created groups and written keys, and the
 //! user may have answered questions. So nothing is taken from the forecast of the conversion.
+//!
+//! The rollback's planner foresees what happens after a vote and a compaction. `trial` adds the other checks of
+//! the job, for the log as it is now.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::migrate::resolve::resolve_options;
-use crate::migrate::{Request, Source, layout_file, rollback};
+use crate::migrate::rollback::trial;
+use crate::migrate::{RealTargets, Request, Source, layout_file, rollback};
 use crate::model::remedy::{Loss, Procedure, Remedy};
 use crate::model::{Code, Finding, Findings, GroupId, Severity};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{
-    Declarations, Forecast, Instructions, Marks, Obstacle, Rollback, RollbackRoute,
-    obstacle_to_adapter,
+    Declarations, Forecast, Instructions, Marks, Obstacle, Onset, Question, Rollback,
+    RollbackRoute, obstacle_to_adapter,
 };
 use crate::store::open::app_files::states_of;
+use crate::store::open::interrupted_import::refuse_change;
+use crate::store::redb::RedbStore;
 use crate::store::redb::other_tables::StateFile;
 use crate::store::{Format, Input, LogSource, SinkOptions, Store, StoreError};
 use crate::vfs::Fs;
@@ -48,20 +54,65 @@ pub(crate) fn is_refused_by_adapter(store: &dyn Store) -> bool {
     states_of(store).iter().any(|(_, state)| obstacle_to_adapter(state).is_some())
 }
 
-/// What the rollback of a FastLog will meet, or that of a redb log after its conversion. `None` if
-/// raftlog cannot tell, or if the log is not an application's.
-pub fn rollback_obstacles(
+/// Like [`before_conversion`], with the refusals that the planner does not know.
+pub(super) fn of_conversion(
+    targets: &RealTargets<'_>,
+    source: Source<'_>,
+    chosen: Option<&GroupId>,
+    declarations: Declarations,
+) -> Result<Forecast, StoreError> {
+    // The file of a split fits its log, and does not exist yet.
+    let may_be_tried = chosen.is_none() && !declarations.is_split;
+    let mut forecast = before_conversion(targets.fs.as_ref(), source.store, chosen, declarations)?;
+    if may_be_tried && !is_stopped_now(&forecast.obstacles) {
+        let refusal = trial::after_conversion(targets, source, &forecast);
+        forecast.obstacles.extend(refusal);
+    }
+    Ok(forecast)
+}
+
+/// Whether a trial would only repeat one of the planner's `obstacles`.
+fn is_stopped_now(obstacles: &[Obstacle]) -> bool {
+    let stops = |obstacle: &Obstacle| {
+        obstacle.onset == Onset::Running && obstacle.route > RollbackRoute::Migrate
+    };
+    obstacles.iter().any(stops)
+}
+
+/// The rollback without flags, once a FastLog has recorded the answers in `request`.
+fn rollback_with_answers(request: &Request) -> Request {
+    let mut rollback = Request::to(Format::Redb);
+    rollback.redb.layout.clone_from(&request.redb.layout);
+    rollback.redb_keys.clone_from(&request.redb_keys);
+    rollback.rolls_back_by_export = request.rolls_back_by_export;
+    rollback
+}
+
+/// What the planner foresees for the rollback of a FastLog with the answers in `request`.
+pub(crate) fn planned_obstacles(
     fs: &dyn Fs,
+    opened: Input<'_>,
+    request: &Request,
+) -> Option<Vec<Obstacle>> {
+    let forecast = |rollback: &Rollback<'_>, groups: &[GroupId]| rollback.forecast(groups);
+    of_fastlog(fs, opened, &rollback_with_answers(request), forecast)
+}
+
+/// What the rollback of a FastLog will meet with the answers in `request`, or that of a redb log after its
+/// conversion. `None` if raftlog cannot tell, or if the log is not an application's.
+pub fn rollback_obstacles(
+    targets: &RealTargets<'_>,
     opened: Input<'_>,
     request: &Request,
 ) -> Option<Vec<Obstacle>> {
     let store = opened.store;
     match store.format() {
         Format::FastLog => {
-            let forecast = |rollback: &Rollback<'_>, groups: &[GroupId]| {
-                rollback.forecast(groups, rollback.present_obstacles(groups)?)
-            };
-            of_fastlog(fs, opened, request, forecast)
+            let mut obstacles = planned_obstacles(targets.fs.as_ref(), opened, request)?;
+            if !is_stopped_now(&obstacles) {
+                obstacles.extend(trial::in_node(targets, opened, &rollback_with_answers(request)));
+            }
+            Some(obstacles)
         }
         // A conversion reads such rows by a layout.
         Format::Redb if store.profile().schema == ValueCodec::JsonObject.as_str() => None,
@@ -70,10 +121,56 @@ pub fn rollback_obstacles(
                 is_split: !store.other_contents().is_empty(),
                 ..rollback::declarations(request)
             };
-            Some(before_conversion(fs, store, None, declarations).ok()?.obstacles)
+            Some(of_conversion(targets, Source::of(opened), None, declarations).ok()?.obstacles)
         }
         _ => None,
     }
+}
+
+/// Whether the `opened` FastLog can be rolled back without a further answer. `None` for any other log, and for a
+/// FastLog that is not an application's.
+pub(crate) fn is_rollback_ready(targets: &RealTargets<'_>, opened: Input<'_>) -> Option<bool> {
+    if opened.store.format() != Format::FastLog {
+        return None;
+    }
+    let obstacles = rollback_obstacles(targets, opened, &Request::to(Format::Redb))?;
+    let is_importing = refuse_change(targets.fs.as_ref(), opened).is_err();
+    Some(!is_importing && !obstacles.iter().any(Obstacle::needs_answer))
+}
+
+/// The questions that remain about the rollback of the `opened` log, once the user has confirmed the guesses in
+/// its `printed` layout.
+pub fn questions_about_layout(
+    targets: &RealTargets<'_>,
+    opened: Input<'_>,
+    printed: &str,
+    request: &Request,
+) -> Vec<Question> {
+    let store = opened.store;
+    let is_read_otherwise = !rollback::is_read_by_layout(store) || store.unread().needs_layout();
+    let obstacles = if store.format() == Format::Redb && is_read_otherwise {
+        obstacles_with_layout(targets, opened, printed)
+    } else {
+        rollback_obstacles(targets, opened, request)
+    };
+    let mut obstacles = obstacles.unwrap_or_default();
+    obstacles.retain(|obstacle| obstacle.route == RollbackRoute::Layout);
+    obstacles.iter().filter_map(Obstacle::open_question).collect()
+}
+
+/// The forecast for a redb log if it is converted with the `printed` layout. The files of several groups are
+/// alike, so the first one stands for all.
+fn obstacles_with_layout(
+    targets: &RealTargets<'_>,
+    opened: Input<'_>,
+    printed: &str,
+) -> Option<Vec<Obstacle>> {
+    let path = &opened.store.files().first()?.path;
+    let layout = layout_file::parse(printed.as_bytes()).ok()?.with_confirmed_guesses();
+    let mut request = Request::to(Format::Redb);
+    request.redb = layout.as_schema(&path.to_string_lossy());
+    let store = RedbStore::open(targets.fs.as_ref(), path, &request.redb, None).ok()?;
+    rollback_obstacles(targets, Input { store: &store, ..opened }, &request)
 }
 
 /// A note for each unknown row about which the rollback of a FastLog will ask. An earlier release has converted
@@ -82,7 +179,7 @@ pub(crate) fn notes_about_unknown_rows(fs: &dyn Fs, opened: Input<'_>) -> Findin
     /// The groups of a store have the same rows, and `verify` must stay quick.
     const GROUPS_MAX: usize = 4;
     let forecast = |rollback: &Rollback<'_>, groups: &[GroupId]| {
-        rollback.forecast(groups.get(..GROUPS_MAX).unwrap_or(groups), Vec::new())
+        rollback.forecast(groups.get(..GROUPS_MAX).unwrap_or(groups))
     };
     let obstacles =
         of_fastlog(fs, opened, &Request::to(Format::Redb), forecast).unwrap_or_default();

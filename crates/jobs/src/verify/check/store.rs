@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Check;
 use crate::event::Event;
-use crate::migrate::notes_about_unknown_rows;
+use crate::migrate::{RealTargets, is_rollback_ready, notes_about_unknown_rows};
 use crate::model::{AppendInstant, Finding, IndexRange, LogIndex};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
@@ -73,6 +73,12 @@ impl Check<'_> {
         report.verdict = Some(outcome.verdict);
         report.findings = outcome.findings;
         report.add(manifest_findings);
+        if request.with_rollback && location.is_real_disk() {
+            let targets = RealTargets { fs: self.fs, clock: self.clock };
+            let is_damaged = report.findings.codes_in_error().any(|code| code.corrupts_log());
+            report.is_rollback_ready =
+                is_rollback_ready(&targets, source).map(|is_ready| is_ready && !is_damaged);
+        }
         self.add_facts(source, node, report);
         Ok(())
     }

@@ -5,13 +5,15 @@ use crate::formats::redb::described::LogLayout;
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::LogState;
 
-/// What `--redb-key` and `--redb-layout` say.
+/// What `--redb-key`, `--redb-layout` and `--rollback-by-export` say.
 #[derive(Clone, Debug, Default)]
 pub struct Answers {
     /// The roles of keys.
     pub keys: Vec<NamedKey>,
     /// Takes the place of any layout that the conversion or the application has recorded.
     pub layout: Option<LogLayout>,
+    /// Whether the application will roll back with `export_to`.
+    pub rolls_back_by_export: bool,
 }
 
 impl Answers {
@@ -27,7 +29,8 @@ impl Answers {
             Some(supplied) => supplied != layout,
             None => !note.described.as_ref().is_some_and(|recorded| recorded.was_given_as(layout)),
         });
-        has_new_layout || self.keys.iter().any(|key| !note.answers.contains(key))
+        let has_new_route = self.rolls_back_by_export && !note.rolls_back_by_export;
+        has_new_layout || has_new_route || self.keys.iter().any(|key| !note.answers.contains(key))
     }
 
     /// Whether the note of the group with this `state` has room for answers. That of another format has none.
@@ -39,6 +42,7 @@ impl Answers {
     pub fn record_in(&self, state: &mut LogState) {
         let mut note = RedbNote::read(&state.note);
         NamedKey::add_all(&mut note.answers, &self.keys);
+        note.rolls_back_by_export |= self.rolls_back_by_export;
         if let Some(layout) = &self.layout {
             note.answered_layout = Some(layout.printed().text);
         }

@@ -10,8 +10,8 @@ use crate::formats::embedded::raft_rs;
 use crate::formats::embedded::rollback::future::for_raft_rs;
 use crate::formats::embedded::rollback::old_records::OldRecords;
 use crate::formats::embedded::{
-    GroupLayout, Instructions, MarkExample, Marks, NamedKey, Obstacle, Record, Rollback,
-    RustLibrary, fold_records, record_departure,
+    ConvertedLog, GroupLayout, Instructions, MarkExample, Marks, NamedKey, Obstacle, Record,
+    Rollback, RustLibrary, fold_records, record_departure,
 };
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::derived::{COMPARED_GROUPS_MAX, OtherData};
@@ -32,6 +32,8 @@ pub struct Declarations {
     pub has_layout: bool,
     /// Whether everything but the log gets a file of its own.
     pub is_split: bool,
+    /// Whether the application will roll back with `export_to`.
+    pub rolls_back_by_export: bool,
 }
 
 /// The forecast for the groups that leave a redb file.
@@ -93,8 +95,28 @@ impl Forecast {
         if !forecast.declarations.keys.is_empty() {
             rollback.refuse_contradictions(&chosen)?;
         }
-        forecast.obstacles = rollback.forecast(&chosen, Vec::new())?;
+        forecast.obstacles = rollback.forecast(&chosen)?;
         Ok(forecast)
+    }
+
+    /// The FastLog that the conversion of all groups of `source` will write. `amend` adds to each state what
+    /// only the conversion knows.
+    ///
+    /// # Errors
+    /// If the state of a group cannot be read.
+    pub fn converted_log<'s>(
+        &self,
+        source: &'s dyn Store,
+        amend: impl Fn(&mut LogState),
+    ) -> Result<ConvertedLog<'s>, StoreError> {
+        let mut groups = BTreeMap::new();
+        for group in source.groups()? {
+            let mut state = source.state(&group)?;
+            record_departure(&mut state, source, &group)?;
+            amend(&mut state);
+            groups.insert(group, state);
+        }
+        Ok(ConvertedLog(self.converted(source, groups)?))
     }
 
     /// `source` with the states that these `groups` will have in FastLog.
@@ -122,8 +144,10 @@ impl Forecast {
         note.leftovers = self.leftovers.get(group).cloned();
         note.purge_mark.clone_from(&self.purge_mark);
         note.answers.clone_from(&self.declarations.keys);
+        note.rolls_back_by_export = self.declarations.rolls_back_by_export;
         if let Some(description) = &mut note.described {
             description.is_confirmed = self.declarations.has_layout;
+            description.has_sole_term = true;
         }
         state.note = note.write();
     }

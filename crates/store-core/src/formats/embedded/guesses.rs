@@ -2,7 +2,7 @@
 
 use crate::codec::ValueCodec;
 use crate::formats::embedded::purge_record::SharedEncodings;
-use crate::formats::embedded::{GroupLayout, KeyNote, Obstacle, Omission, Record};
+use crate::formats::embedded::{GroupLayout, KeyNote, Obstacle, Omission, Question, Record};
 use crate::formats::redb::layout::{KeyForm, RecordTables};
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::words::{Topic, topic};
@@ -191,7 +191,20 @@ impl GroupLayout {
         if record == Record::Vote && !RedbNote::read(&state.note).has_examples() {
             answer += &self.assumed_tables();
         }
-        Obstacle { record: Some(record), omission, ..Obstacle::question(cause, &answer) }
+        let question = self.short_question_about_key(record, omission.is_some());
+        let obstacle = Obstacle::question(cause, &answer).in_short(question);
+        Obstacle { record: Some(record), omission, ..obstacle }
+    }
+
+    fn short_question_about_key(&self, record: Record, may_be_unstored: bool) -> Question {
+        let role = record.role();
+        let needs_table = self.tables_for_records().len() > 1 && !self.schema.known;
+        let place = if needs_table { "TABLE/KEY" } else { "KEY" };
+        let mut answers = vec![format!("--redb-key {role}={place}")];
+        if may_be_unstored {
+            answers.push(format!("--redb-key {role}=none"));
+        }
+        Question::new(format!("Where is {} stored?", meaning(record)), answers)
     }
 
     /// What the user must check too, for a node that was never on redb.
@@ -227,13 +240,29 @@ impl GroupLayout {
         let cause = "the application's other records may say where its log begins";
         let answer = "if they do not, add --redb-key purged=none. Otherwise pass a layout with the \
             fields of that record to --redb-layout";
-        Some(Obstacle::question(cause, answer).omitting(Omission::PurgeMark))
+        let obstacle = Obstacle::question(cause, answer).in_short(question_about_purge_mark());
+        Some(obstacle.omitting(Omission::PurgeMark))
     }
 
     /// Whether the log is one of hashicorp/raft, or of a port that has kept its encoding.
     pub(crate) fn is_of_hashicorp(&self) -> bool {
         self.codec() == ValueCodec::RaftLog
     }
+}
+
+/// The question for a log whose purge mark only a layout could describe.
+pub(crate) fn question_about_purge_mark() -> Question {
+    let answers = ["--redb-key purged=none", Question::LAYOUT_FLAG];
+    let record = [
+        "[[record]]",
+        "table = \"TABLE\"",
+        "key = \"KEY\"",
+        "purged = \"FIELD\"",
+        "purged_term = \"FIELD\"",
+    ];
+    Question::new("Is the last deleted entry stored?", answers)
+        .with_choice("If it is not, add to [file]", &["no_purge_mark = true"])
+        .with_choice("If it is, add its record, with the fields that it has", &record)
 }
 
 pub(crate) fn is_key_of_hashicorp(key: &[u8]) -> bool {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::Names;
 use crate::formats::embedded::guesses::meaning;
 use crate::formats::embedded::{GroupLayout, Record, raft_rs};
+use crate::formats::redb::described::Field;
 use crate::formats::redb::layout::{KeyForm, RecordTables, ValueForm};
 use crate::formats::redb::note::{KeyNote, RedbNote};
 use crate::formats::redb::other_tables::StateFile;
@@ -27,12 +28,14 @@ pub enum KeyRole {
     LastIndex,
     /// Nothing that depends on the log.
     Other,
+    /// In place of a key: what the record of the vote holds in a term without a vote.
+    NoVote,
 }
 
 impl KeyRole {
     /// Every role.
     pub fn all() -> impl Iterator<Item = KeyRole> {
-        let others = [KeyRole::FirstIndex, KeyRole::LastIndex, KeyRole::Other];
+        let others = [KeyRole::FirstIndex, KeyRole::LastIndex, KeyRole::Other, KeyRole::NoVote];
         Record::ALL.into_iter().map(KeyRole::Record).chain(others)
     }
 
@@ -43,6 +46,7 @@ impl KeyRole {
             KeyRole::FirstIndex => "first-index",
             KeyRole::LastIndex => "last-index",
             KeyRole::Other => "other",
+            KeyRole::NoVote => "no-vote",
         }
     }
 }
@@ -71,6 +75,15 @@ impl NamedKey {
         NamedKey { is_option: true, ..NamedKey::new(KeyRole::Record(record), name) }
     }
 
+    fn names_key(&self) -> bool {
+        self.name != NO_KEY && self.role != KeyRole::NoVote
+    }
+
+    /// What these `answers` declare as "no vote", in the form that a field of a layout has for it.
+    pub(crate) fn no_vote_in(answers: &[NamedKey]) -> Option<u128> {
+        Field::none_named(&answers.iter().rfind(|answer| answer.role == KeyRole::NoVote)?.name)
+    }
+
     /// Adds the `new` answers to the `known` ones. Each replaces an earlier one for its role or its key.
     pub(crate) fn add_all(known: &mut Vec<NamedKey>, new: &[NamedKey]) {
         for key in new {
@@ -79,7 +92,7 @@ impl NamedKey {
             }
             known.retain(|old| {
                 let has_same_role = old.role == key.role && key.role != KeyRole::Other;
-                let has_same_name = old.name == key.name && key.name != NO_KEY;
+                let has_same_name = old.name == key.name && old.names_key() && key.names_key();
                 !has_same_role && !has_same_name
             });
             known.push(key.clone());
@@ -102,6 +115,9 @@ impl FromStr for NamedKey {
         let optional = word.strip_prefix(OPTIONAL);
         let role = KeyRole::all().find(|role| role.as_str() == optional.unwrap_or(word));
         match (role, optional) {
+            (Some(KeyRole::NoVote), None) if Field::none_named(name).is_none() => {
+                Err("expected absent, null, empty or a number after no-vote=".to_owned())
+            }
             (Some(role), None) if !name.is_empty() => Ok(NamedKey::new(role, name)),
             (Some(KeyRole::Record(record)), Some(_)) if !name.is_empty() => {
                 Ok(NamedKey::optional(record, name))
@@ -235,6 +251,8 @@ impl NamedKey {
         let (NamedKey { role, name, is_option }, mut note) = (self, RedbNote::read(&state.note));
         let key = layout.as_ref().map(|layout| layout.find_key(state, name));
         match (*role, layout.zip(key)) {
+            // The layout takes this answer from the note.
+            (KeyRole::NoVote, _) => return Ok(()),
             (KeyRole::Other, found) => {
                 let key = found.map(|(_, key)| String::from_utf8_lossy(&key).into_owned());
                 note.unrelated.extend(key.into_iter().chain([name.clone()]));

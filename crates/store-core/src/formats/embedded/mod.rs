@@ -9,6 +9,7 @@
 
 mod answers;
 mod confirmed_marks;
+mod converted;
 mod empty_tables;
 mod forecast;
 mod guesses;
@@ -35,10 +36,12 @@ pub use answers::Answers;
 #[doc(hidden)]
 pub use confirmed_marks::ConfirmedMarks;
 #[doc(hidden)]
+pub use converted::ConvertedLog;
+#[doc(hidden)]
 pub use empty_tables::adopt_empty_tables;
 #[doc(hidden)]
 pub use forecast::{Declarations, Forecast};
-pub(crate) use guesses::is_key_of_hashicorp;
+pub(crate) use guesses::{is_key_of_hashicorp, question_about_purge_mark};
 pub use keys::{KeyRole, NamedKey};
 pub use layout::{GroupLayout, Record, RedbTables};
 #[doc(hidden)]
@@ -72,6 +75,6 @@ pub use siblings::{Siblings, TABLES_FILE, is_new_group, records_only_tables, sta
 pub use rollback::Rollback;
 #[doc(hidden)]
 pub use rollback::{
-    Instructions, Obstacle, Omission, Onset, RollbackRoute, obstacle_to_adapter,
+    Instructions, Obstacle, Omission, Onset, Question, RollbackRoute, obstacle_to_adapter,
     with_hashicorp_keys,
 };

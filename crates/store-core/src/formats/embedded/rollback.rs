@@ -51,7 +51,7 @@ use raftlog_vfs::parent_of;
 
 pub use forecast::obstacle_to_adapter;
 pub use named::with_hashicorp_keys;
-pub use obstacle::{Obstacle, Omission, Onset, RollbackRoute};
+pub use obstacle::{Obstacle, Omission, Onset, Question, RollbackRoute};
 
 /// Begins the advice of a refused rollback.
 const LOG_IS_INTACT: &str =
@@ -98,6 +98,8 @@ pub struct Instructions {
     pub imported_records: Vec<RedbPlace>,
     /// Whether the application has imported a file that is gone, or that raftlog cannot read.
     pub lacks_imported_file: bool,
+    /// For a forecast: whether the user declares that the application rolls back with `export_to`.
+    pub rolls_back_by_export: bool,
 }
 
 /// Makes the errors about one group.

@@ -96,6 +96,9 @@ pub struct RedbNote {
     /// What the user has declared about the keys, at the conversion or later.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub answers: Vec<NamedKey>,
+    /// Whether the user has declared that the application rolls back with `export_to`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rolls_back_by_export: bool,
     /// The text of the layout file that the user has given after the conversion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_layout: Option<String>,
@@ -246,6 +249,7 @@ impl RedbNote {
             opaque_records: other.opaque_records,
             snapshot_is_metadata: other.snapshot_is_metadata,
             answers: other.answers,
+            rolls_back_by_export: other.rolls_back_by_export,
             answered_layout: other.answered_layout,
             leftovers: other.leftovers,
             purge_mark: other.purge_mark,

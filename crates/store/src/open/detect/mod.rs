@@ -117,7 +117,8 @@ pub fn recognise(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result
 
 fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, OpenError> {
     let changes = journal::concerning(fs.as_ref(), path)?;
-    let options = &ConfirmedLayout::added_to(journal::layout_in(&changes).as_ref(), options);
+    let layout = journal::layout_for(fs.as_ref(), path, &changes);
+    let options = &ConfirmedLayout::added_to(layout.as_ref(), options);
     refuse_unfinished(changes)?;
     if let Some(finding) = covered_log(fs.as_ref(), path) {
         return Err(finding.into());

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::api::StoreError;
 use crate::formats::embedded::rollback::Rollback;
 use crate::formats::embedded::{
-    GroupLayout, NamedKey, Obstacle, Record, RedbPlace, Siblings, is_new_group,
+    GroupLayout, NamedKey, Obstacle, Question, Record, RedbPlace, Siblings, is_new_group,
 };
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::LAYOUT_KEY;
@@ -88,12 +88,26 @@ impl Rollback<'_> {
             let applied = key.apply(&mut state, layout, self.instructions.file.as_deref());
             applied.map_err(|what| self.refusal(group, &what, next_step))?;
         }
+        self.refuse_wrong_no_vote(group, &state)?;
         if !self.has_layout(&state)
             && let Some(layout) = GroupLayout::in_store(&state, self.store, group)
         {
             layout.leave_out_unstored_records(&mut state);
         }
         Ok(state)
+    }
+
+    /// Refuses an answer about "no vote" that the layout or the vote in this `state` contradicts.
+    fn refuse_wrong_no_vote(&self, group: &GroupId, state: &LogState) -> Result<(), StoreError> {
+        let Some(none) = NamedKey::no_vote_in(&self.facts().answers) else { return Ok(()) };
+        let recorded = RedbNote::read(&state.note).described.map(|description| description.layout);
+        let Some(layout) = self.instructions.layout.as_ref().or(recorded.as_ref()) else {
+            return Ok(());
+        };
+        let Some(what) = layout.objection_to_no_vote(none, &state.hard) else { return Ok(()) };
+        let next_step = "give another value to --redb-key no-vote, or correct the field `vote` in \
+            the layout file for --redb-layout";
+        Err(self.refusal(group, &what, next_step))
     }
 
     fn doubts_seen_keys(&self, note: &RedbNote) -> bool {
@@ -118,7 +132,8 @@ impl Rollback<'_> {
              store, and add {}",
             flags.join(" ")
         );
-        Some(Obstacle::question(cause, &answer))
+        let question = Question::new("Are these the keys of the redb store?", [flags.join(" ")]);
+        Some(Obstacle::question(cause, &answer).in_short(question))
     }
 
     /// Puts the facts about the store into the note of a group.

@@ -10,6 +10,7 @@ use crate::formats::embedded::rollback::plan::GroupLog;
 use crate::formats::embedded::rollback::{Obstacle, Omission, Onset, Rollback, RollbackRoute};
 use crate::formats::embedded::{GroupLayout, Marks, Record, RustLibrary, is_new_group};
 use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::note::RedbNote;
 use raftlog_model::{GroupId, IndexRange, LogState};
 
 /// The groups of a store are alike. Beyond so many, only a group with other records gets a forecast.
@@ -30,42 +31,36 @@ impl Found {
 }
 
 impl Rollback<'_> {
-    /// What the rollback of these `groups` meets now.
+    /// What the rollback of these `groups` meets now, and what it will meet after a vote, in a term without a
+    /// vote, and after a compaction.
     ///
     /// # Errors
     /// If the log cannot be read.
     #[doc(hidden)]
-    pub fn present_obstacles(&self, groups: &[GroupId]) -> Result<Vec<Obstacle>, StoreError> {
-        let mut found = Found::default();
-        for group in groups {
-            found.add(or_refusal(self.present_obstacles_of(group))?, Onset::Running);
-        }
-        Ok(found.0)
-    }
-
-    /// `present`, and what the rollback of these `groups` will meet after a vote, in a term without a vote,
-    /// and after a compaction.
-    ///
-    /// # Errors
-    /// If the log cannot be read.
-    #[doc(hidden)]
-    pub fn forecast(
-        &self,
-        groups: &[GroupId],
-        present: Vec<Obstacle>,
-    ) -> Result<Vec<Obstacle>, StoreError> {
+    pub fn forecast(&self, groups: &[GroupId]) -> Result<Vec<Obstacle>, StoreError> {
         let mut states = Vec::new();
         for group in groups {
             let state = self.store.state(group)?;
-            if let Some(obstacle) =
-                obstacle_to_adapter(&state).or_else(|| self.unknown_tables(group))
-            {
+            if let Some(obstacle) = obstacle_to_adapter(&state) {
                 return Ok(vec![obstacle]);
             }
             states.push((group, state));
         }
+        let is_declared = |state: &LogState| RedbNote::read(&state.note).rolls_back_by_export;
+        if self.instructions.rolls_back_by_export
+            || states.iter().any(|(_, state)| is_declared(state))
+        {
+            return Ok(vec![Obstacle::declared_export()]);
+        }
+        if let Some(obstacle) = groups.iter().find_map(|group| self.unknown_tables(group)) {
+            return Ok(vec![obstacle]);
+        }
+
+        let mut found = Found::default();
+        for group in groups {
+            found.add(or_refusal(self.present_obstacles_of(group))?, Onset::Running);
+        }
         let compacts_without_snapshot = states.iter().any(|(_, state)| lacks_snapshot(state));
-        let mut found = Found(present);
         let mut shapes = BTreeSet::new();
         for (position, (group, state)) in states.into_iter().enumerate() {
             let has_new_shape = shapes.insert(Shape::of(group, &state));
@@ -80,7 +75,9 @@ impl Rollback<'_> {
     fn present_obstacles_of(&self, group: &GroupId) -> Result<Vec<Obstacle>, StoreError> {
         let plan = self.plan(group)?;
         if let Some(bounds) = plan.state.bounds {
-            self.entries(group, IndexRange::single(bounds.last()))?.next().transpose()?;
+            for index in [bounds.first(), bounds.last()] {
+                self.entries(group, IndexRange::single(index))?.next().transpose()?;
+            }
         }
         Ok(plan.obstacles.iter().cloned().map(without_indexes).collect())
     }
@@ -101,7 +98,7 @@ impl Rollback<'_> {
             let after_snapshot = self.obstacles_of(log)?;
             // A store that has a place for its snapshot usually compacts no further than that.
             if after_snapshot.iter().all(|obstacle| obstacle.record != Some(Record::Snapshot)) {
-                after_compaction = after_compaction.into_iter().map(beyond_snapshot).collect();
+                after_compaction = after_compaction.into_iter().map(as_condition).collect();
             }
             let is_refused = after_snapshot.iter().any(|it| it.route == RollbackRoute::Export);
             found.add(after_snapshot, Onset::Compaction);
@@ -110,6 +107,11 @@ impl Rollback<'_> {
             }
         }
         found.add(after_compaction, Onset::Compaction);
+        if let Some(log) = future.after_compaction_of_term() {
+            // No answer helps here, and the next compaction usually ends within a term again.
+            let conditions = self.obstacles_of(log)?.into_iter().map(as_condition).collect();
+            found.add(conditions, Onset::CompactionOfTerm);
+        }
         Ok(())
     }
 
@@ -153,7 +155,7 @@ fn or_refusal(planned: Result<Vec<Obstacle>, StoreError>) -> Result<Vec<Obstacle
 
 /// An application advances its snapshot before it compacts, so the indexes of one moment say nothing.
 fn without_indexes(obstacle: Obstacle) -> Obstacle {
-    if obstacle.omission != Some(Omission::Snapshot) {
+    if obstacle.omission != Some(Omission::Snapshot) || obstacle.route != RollbackRoute::Migrate {
         return obstacle;
     }
     let cause = "the file does not record the last purged entry, so a rollback needs the application's \
@@ -161,7 +163,8 @@ fn without_indexes(obstacle: Obstacle) -> Obstacle {
     Obstacle { cause: cause.to_owned(), ..obstacle }
 }
 
-fn beyond_snapshot(obstacle: Obstacle) -> Obstacle {
+/// For an obstacle that the usual life of a node avoids.
+fn as_condition(obstacle: Obstacle) -> Obstacle {
     Obstacle { route: RollbackRoute::Migrate, ..obstacle }
 }
 

@@ -25,6 +25,7 @@ pub(super) struct Future<'g> {
     log: GroupLog<'g>,
     last: LogId,
     library: Option<RustLibrary>,
+    needs_leader_from_entry: bool,
 }
 
 impl<'s> Rollback<'s> {
@@ -51,6 +52,7 @@ impl<'s> Rollback<'s> {
         let mut candidate = log.state.hard.vote.clone().and_then(|vote| vote.candidate);
         let mut entry = old_last.map(|entry| Entry { index: last.index, term: last.term, ..entry });
         let mut names_leader = library == Some(RustLibrary::Openraft);
+        let mut needs_leader_from_entry = false;
         if self.has_layout(&log.state) {
             let given = self.instructions.layout.as_ref();
             let read = |index| log.entry(index).map(|entry| Some(as_row(adapter.as_ref(), entry?)));
@@ -65,6 +67,8 @@ impl<'s> Rollback<'s> {
                 }
                 candidate = Some(layout.later_candidate(lookup));
                 entry = layout.later_entry(last, lookup);
+                // The adapter for openraft stores the whole id of its purge mark.
+                needs_leader_from_entry = layout.has_leader_in_mark() && !names_leader;
                 names_leader |= entry.is_none() && layout.has_leader_in_rows();
             })?;
         }
@@ -80,7 +84,7 @@ impl<'s> Rollback<'s> {
             log.state.hard.commit = Some(last.index);
         }
         log.later_entry = entry;
-        let mut future = Future { log, last, library };
+        let mut future = Future { log, last, library, needs_leader_from_entry };
         future.add_records_of_adapter();
         rewrite_inexact(&mut future.log.state, Record::Vote);
         Ok(future)
@@ -123,7 +127,19 @@ impl<'g> Future<'g> {
         log
     }
 
-    /// The same, with the snapshot that the adapter for raft-rs stores. `None` for any other library.
+    /// The log after a compaction that has left no entry from the term of its purge mark. `None` unless a
+    /// layout needs the leader of that term, which only such an entry would name.
+    pub fn after_compaction_of_term(&self) -> Option<GroupLog<'g>> {
+        if !self.needs_leader_from_entry {
+            return None;
+        }
+        let mut log = self.after_compaction();
+        let term = Term(self.last.term.0.saturating_sub(1));
+        log.state.compacted = Some(LogId { term, ..self.mark() });
+        Some(log)
+    }
+
+    /// The log after a compaction, with the snapshot that the adapter for raft-rs stores. `None` for any other library.
     pub fn after_snapshot(&self) -> Option<GroupLog<'g>> {
         let layout = self.of_raft_rs()?;
         let mut log = self.after_compaction();

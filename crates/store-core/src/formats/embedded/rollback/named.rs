@@ -222,7 +222,7 @@ fn unwritable_commit() -> Obstacle {
         the application's type";
     let remedy = "pass a layout with the fields of that record to --redb-layout. If a leader can send the \
         commit index again, --allow-loss commit-index is safe too";
-    Obstacle::question(cause, remedy).omitting(Omission::CommitIndex)
+    Obstacle::about_layout(cause, remedy).omitting(Omission::CommitIndex)
 }
 
 /// Writes the HardState into the keys of hashicorp/raft, unless they hold a newer term.

@@ -241,7 +241,7 @@ impl Rollback<'_> {
         }
         Ok(mark.unwrap_or_else(|cause| {
             let answer = "pass a layout with the fields of that record to --redb-layout";
-            obstacles.push(Obstacle::question(cause, answer));
+            obstacles.push(Obstacle::about_layout(cause, answer));
             None
         }))
     }

@@ -76,11 +76,12 @@ impl Rollback<'_> {
         let answer =
             format!("specify the tables that the application reads: {}", ways.join(", or "));
         if GroupLayout::of(&state).is_none() {
-            return Some(Obstacle::question(what, &answer));
+            return Some(Obstacle::about_layout(what, &answer));
         }
         let remedy = format!(
-            "if the application has used `import_from`, roll back by calling `export_to` in its code. \
-             Otherwise {answer}"
+            "if the application has used `import_from`, roll back by calling `export_to` in its code, \
+             or check the layout that `inspect NAME.imported --layout` prints, and pass it to \
+             --redb-layout. Otherwise {answer}"
         );
         Some(Obstacle::new(RollbackRoute::Export, what, &remedy))
     }

@@ -3,18 +3,23 @@
 //! - The layout of a FastLog serves its rollback, the redb log beside it, and each redb log or
 //!   backup that is compared with it.
 //! - The layout of a backup serves the log in that backup, and the same comparisons.
-//! - The layout of a journal serves the node's redb log and its old files, until they are
-//!   discarded.
+//! - The layout of a journal serves the node's redb log and its old files. When they are
+//!   discarded, or when a backup is restored, the node keeps the layout if it
+//!   [must stay](ConfirmedLayout::must_stay_with).
+
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Format, OpenOptions, RedbSchema, Store, StoreError};
-use crate::formats::embedded::{Instructions, Rollback};
+use crate::formats::embedded::{Instructions, NamedKey, Rollback};
+use crate::formats::redb::RedbStore;
 use crate::formats::redb::described::layout::LogLayout;
 use crate::formats::redb::described::optional::confirms;
 use crate::formats::redb::described::reading::Given;
 use crate::formats::redb::described::recorded::RecordedLayout;
 use crate::formats::redb::note::RedbNote;
+use raftlog_vfs::Fs;
 
 /// Unlike a layout file, it is ignored for a file that it does not fit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -25,6 +30,9 @@ pub struct ConfirmedLayout {
     /// that FastLog only if it is read in the same way, even if raftlog could decode it.
     #[serde(default)]
     pub is_binding: bool,
+    /// Whether the user or the application has given it. Releases up to 0.10.0 did not record that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_given: bool,
 }
 
 impl ConfirmedLayout {
@@ -37,7 +45,9 @@ impl ConfirmedLayout {
         }
         let group = store.groups().ok()?.into_iter().next()?;
         let state = store.state(&group).ok()?;
-        let recorded = RedbNote::read(&state.note).described;
+        let RedbNote { described: recorded, answers, .. } = RedbNote::read(&state.note);
+        let is_given =
+            supplied.is_some() || recorded.as_ref().is_some_and(|recorded| recorded.is_confirmed);
         let has_guess = match &supplied {
             Some(layout) => layout.has_guessed_fields(),
             None => recorded.as_ref().is_some_and(RecordedLayout::reads_by_guess),
@@ -56,9 +66,40 @@ impl ConfirmedLayout {
                 layout = current.layout;
             }
         }
-        Some(ConfirmedLayout {
+        let confirmed = ConfirmedLayout {
             layout: serde_json::to_string(&layout).ok()?,
             is_binding: is_fastlog && RecordedLayout::of(&state).is_some(),
+            is_given,
+        };
+        confirmed.with_answers(&answers)
+    }
+
+    /// The layout that reads what a rollback with these `answers` writes for "no vote".
+    pub fn with_answers(self, answers: &[NamedKey]) -> Option<ConfirmedLayout> {
+        let Some(none) = NamedKey::no_vote_in(answers) else { return Some(self) };
+        let mut layout: LogLayout = serde_json::from_str(&self.layout).ok()?;
+        layout.declare_no_vote(none);
+        let layout = serde_json::to_string(&layout).ok()?;
+        Some(ConfirmedLayout { layout, is_given: true, ..self })
+    }
+
+    /// Whether a node with these `files` must keep the layout: somebody has confirmed it, or the search does
+    /// not find it in a redb file that it fits. No lock is taken, because the application may be running.
+    pub fn must_stay_with(
+        &self,
+        fs: &dyn Fs,
+        files: impl IntoIterator<Item = impl AsRef<Path>>,
+    ) -> bool {
+        if self.is_given {
+            return true;
+        }
+        let layout = self.clone().not_binding();
+        let given = ConfirmedLayout::added_to(Some(&layout), &OpenOptions::default()).redb;
+        files.into_iter().any(|file| {
+            let open = |schema: &RedbSchema| -> Result<Box<dyn Store>, StoreError> {
+                Ok(Box::new(RedbStore::open(fs, file.as_ref(), schema, None)?))
+            };
+            matches!(without_recorded_layout(&given, open), Ok(None))
         })
     }
 

@@ -29,6 +29,9 @@ pub struct FileSection {
     /// Whether the program is known to store no commit index.
     #[serde(default)]
     pub(super) no_commit: bool,
+    /// Whether the program is known to store no purge mark.
+    #[serde(default)]
+    pub(super) no_purge_mark: bool,
 }
 
 impl FileSection {
@@ -55,6 +58,7 @@ impl FileSection {
             types: types.iter().map(line).collect(),
             incomplete,
             no_commit,
+            no_purge_mark: false,
         }
     }
 
@@ -109,6 +113,9 @@ impl FileSection {
         }
         if self.no_commit {
             lines.push("no_commit = true".to_owned());
+        }
+        if self.no_purge_mark {
+            lines.push("no_purge_mark = true".to_owned());
         }
         lines
     }

@@ -1,12 +1,14 @@
 //! The section `[guessed]` of a layout. It repeats each field that raftlog has only guessed, with its value. A
 //! guess is open until the user changes that field, or deletes its line. No command writes by an open guess.
 //!
-//! Four things are guessed:
+//! Five things are guessed:
 //!
 //! - The fields that a doubt of the search is about ([`Guesses::add_subject`]).
 //! - That numbers are varints, while bincode 2 would have written the same bytes ([`Guesses::add_varints`]).
 //! - That a number without a name beside the term is the commit index, while it always equals the last
 //!   index ([`RecordedLayout::doubt_commit`]).
+//! - Which of two numbers is the term, if an earlier release has chosen one
+//!   ([`RecordedLayout::ambiguous_term`]).
 //! - That a row without fields, in a table with records of the log, has no role
 //!   ([`RecordedLayout::is_unknown`]).
 
@@ -306,6 +308,14 @@ impl RecordedLayout {
                 doubts.push(format!(
                     "the field guessed as `commit` in the {} equals the last index. If the application \
                      stores its last index there, rename `commit` to `last_index` in the layout",
+                    record.words()
+                ));
+            }
+            if self.guessed.field(record, Role::CurrentTerm).is_some() {
+                printed.guessed.add_field(record, Role::CurrentTerm);
+                doubts.push(format!(
+                    "the field guessed as `current_term` in the {} may be another number, such as a \
+                     version",
                     record.words()
                 ));
             }

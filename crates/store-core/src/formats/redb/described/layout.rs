@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::api::{PrintedLayout, RedbSchema};
 use crate::codec::ValueCodec;
+use crate::formats::embedded::Question;
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::file_section::FileSection;
 use crate::formats::redb::described::guesses::Guesses;
@@ -321,7 +322,7 @@ impl LogLayout {
     pub fn keys_of(section: &str) -> Vec<&'static str> {
         match section {
             "" => vec!["version", "guessed", "file", "log", "record"],
-            "file" => vec!["format", "redb_2", "types", "incomplete", "no_commit"],
+            "file" => vec!["format", "redb_2", "types", "incomplete", "no_commit", "no_purge_mark"],
             "log" => vec!["table", "key", "term", "index", "leader", "codec"],
             "record" => [&["table", "key"], Role::NAMES].concat(),
             _ => Vec::new(),
@@ -350,6 +351,25 @@ impl LogLayout {
     /// The layout as a file.
     pub fn printed(&self) -> PrintedLayout {
         print(self, self, Vec::new(), &|_| Vec::new())
+    }
+
+    /// The layout as it is once the user has confirmed its guesses.
+    #[doc(hidden)]
+    pub fn with_confirmed_guesses(self) -> LogLayout {
+        LogLayout { guessed: Guesses::default(), ..self }
+    }
+
+    /// The comments with which a layout file ends if its rollback has these open `questions`.
+    #[doc(hidden)]
+    pub fn comments_about(questions: &[Question]) -> String {
+        let mut text = String::new();
+        for question in questions {
+            _ = writeln!(text, "\n# OPEN QUESTION: {}", escaped(&question.to_string(), false));
+            for line in &question.layout_lines {
+                _ = writeln!(text, "# {}", escaped(line, false));
+            }
+        }
+        text
     }
 
     /// The name of the file, if `schema` is the result of [`LogLayout::as_schema`].

@@ -25,7 +25,8 @@
 //! 5. A rollback updates the records (`rollback`), and writes all rows back (`write`). A field that is
 //!    only a guess is an obstacle to the rollback, unless the log keeps its original records (`guesses`).
 //!
-//! `field` and `key` are the two small languages of a layout. `parts` examines the bytes of a row that no
+//! `no_vote` applies the user's answer about "no vote", and `rival_terms` finds a second number that could be
+//! the term. `field` and `key` are the two small languages of a layout. `parts` examines the bytes of a row that no
 //! field describes.
 
 mod confirmed;
@@ -41,11 +42,13 @@ mod layout;
 mod log;
 mod marks;
 mod newest_vote;
+mod no_vote;
 mod optional;
 mod parts;
 mod reading;
 mod recorded;
 mod records;
+mod rival_terms;
 mod rollback;
 mod rows;
 mod salvage;
@@ -74,7 +77,7 @@ pub(super) use {
     write::Writer,
 };
 pub(in crate::formats) use {
-    field::Number,
+    field::{Field, Number},
     parts::{holds_number, with_number},
     rollback::{Adapted, Returning},
 };

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Names, PrintedLayout, RedbFormat, RedbSchema};
 use crate::codec::ValueCodec;
+use crate::formats::embedded::{NamedKey, Record as AdapterRecord};
 use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::file_section::FileSection;
 use crate::formats::redb::described::guesses::Guesses;
@@ -44,6 +45,13 @@ pub struct RecordedLayout {
     /// See [`FileSection::no_commit`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) no_commit: bool,
+    /// See [`FileSection::no_purge_mark`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) no_purge_mark: bool,
+    /// Whether the conversion has ruled out a second number that could be the term. Releases up to 0.10.0 did
+    /// not look for one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::formats) has_sole_term: bool,
     /// Whether the user has given this layout at the conversion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(in crate::formats) is_confirmed: bool,
@@ -73,6 +81,7 @@ impl RecordedLayout {
         let file = layout.file.as_ref();
         let incomplete = file.map(|file| file.incomplete.clone()).unwrap_or_default();
         let no_commit = file.is_some_and(|file| file.no_commit);
+        let no_purge_mark = file.is_some_and(|file| file.no_purge_mark);
         RecordedLayout {
             guessed: layout.open_guesses(),
             layout,
@@ -80,6 +89,8 @@ impl RecordedLayout {
             look_alikes: Vec::new(),
             incomplete,
             no_commit,
+            no_purge_mark,
+            has_sole_term: false,
             is_confirmed: false,
             kept: BTreeSet::new(),
             is_corrected: false,
@@ -104,8 +115,10 @@ impl RecordedLayout {
         let note = RedbNote::read(&state.note);
         let format = note.format(state.schema.as_deref().and_then(schemas::recorded)?);
         let last = note.left_with.map(|(_, last)| last);
-        let mut description = note.described?;
+        let mut description = note.described.clone()?;
         description.doubt_commit_of_earlier_release(state, last);
+        description.doubt_term_of_earlier_release(state, &note);
+        description.add_answers(&note.answers);
         let mut layout = description.with_file_section(format, last, [&state.stable]);
         let mut doubts = description.mark_guesses_in(&mut layout);
         if !description.is_confirmed
@@ -115,6 +128,16 @@ impl RecordedLayout {
             doubts.push(doubt);
         }
         Some(print(&layout, &layout, doubts, &|_| Vec::new()))
+    }
+
+    /// Makes the `answers` part of the layout, so that a node that joins with it is not asked again.
+    fn add_answers(&mut self, answers: &[NamedKey]) {
+        let denies = |record| answers.iter().any(|answer| answer.denies(record));
+        self.no_commit |= denies(AdapterRecord::Committed);
+        self.no_purge_mark |= denies(AdapterRecord::Purged);
+        if let Some(none) = NamedKey::no_vote_in(answers) {
+            self.layout.declare_no_vote(none);
+        }
     }
 
     /// Whether no record in `stable` has a number in which postcard and bincode 2 differ.
@@ -173,8 +196,9 @@ impl RecordedLayout {
         });
         let shows_no_commit = shows_commit(last) && !has_unexplained_record;
         let no_commit = (self.no_commit || shows_no_commit) && !self.layout.has(Role::Commit);
-        let file = Some(FileSection::new(format, &self.types, incomplete, no_commit));
-        LogLayout { file, ..self.layout.clone() }
+        let mut file = FileSection::new(format, &self.types, incomplete, no_commit);
+        file.no_purge_mark = self.no_purge_mark && !self.layout.has_purge_mark();
+        LogLayout { file: Some(file), ..self.layout.clone() }
     }
 
     /// Each record in `stable` that no adapter has kept, with the parts that its fields do not describe.
@@ -201,12 +225,15 @@ impl RecordedLayout {
     pub(in crate::formats) fn was_given_as(&self, layout: &LogLayout) -> bool {
         let adds_no_commit =
             layout.file.as_ref().is_some_and(|file| file.no_commit) && !self.no_commit;
+        let adds_no_mark =
+            layout.file.as_ref().is_some_and(|file| file.no_purge_mark) && !self.no_purge_mark;
         let adds_table = layout.file_types().keys().any(|table| !self.types.contains_key(table));
         self.is_confirmed
             && !adds_table
             && self.layout.log == layout.log
             && layout.records.iter().all(|record| self.layout.records.contains(record))
             && !adds_no_commit
+            && !adds_no_mark
     }
 
     /// Whether the record has bytes that no field describes, so that it cannot be created.

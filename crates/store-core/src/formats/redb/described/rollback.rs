@@ -23,7 +23,9 @@ use std::collections::BTreeSet;
 
 use crate::api::RedbFormat;
 use crate::formats::embedded::raft_rs::USE_EXPORT_TO;
-use crate::formats::embedded::{GroupLayout, Obstacle, Omission, RollbackRoute};
+use crate::formats::embedded::{
+    GroupLayout, NamedKey, Obstacle, Omission, Question, RollbackRoute, question_about_purge_mark,
+};
 use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Role};
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::layout::Layout;
@@ -103,7 +105,7 @@ impl Returning {
         let format = note.format(schema.unwrap_or(schemas::described(true)));
         let recorded = note.described.as_ref().map(|recorded| &recorded.layout.records);
         let has_original_records = given.is_none_or(|given| recorded == Some(&given.records));
-        let description = match note.described {
+        let description = match note.described.clone() {
             Some(recorded) => recorded,
             None => RecordedLayout::new(given?.clone(), [].into()),
         };
@@ -124,6 +126,13 @@ impl Returning {
                 returning.choose_among_look_alikes(samples, lookup);
                 let last = note.left_with.map(|(_, last)| last);
                 returning.description.doubt_commit_of_earlier_release(&returning.state, last);
+                returning.description.doubt_term_of_earlier_release(&returning.state, &note);
+            }
+        }
+        if let Some(none) = NamedKey::no_vote_in(&note.answers) {
+            returning.description.layout.declare_no_vote(none);
+            if let Some(variant) = &mut returning.in_bincode {
+                variant.declare_no_vote(none);
             }
         }
         Some(returning)
@@ -160,7 +169,7 @@ impl Returning {
                 "the layout file does not list the {record}, which would be written back with an old \
                  term or vote"
             );
-            return Some(Obstacle::question(cause, "list that record, even without fields"));
+            return Some(Obstacle::about_layout(cause, "list that record, even without fields"));
         }
         let layout = &self.description.layout;
         let of_log = layout.records.iter().filter(|record| record.is_of_log());
@@ -169,7 +178,7 @@ impl Returning {
         let cause = format!("the types of the table {table:?} are not recorded");
         let answer = "pass a layout with the section [file] to --redb-layout; `inspect --layout` prints \
             it for any redb file of this application";
-        Some(Obstacle::question(cause, answer))
+        Some(Obstacle::about_layout(cause, answer))
     }
 
     fn question_about_guesses(&self) -> Option<Obstacle> {
@@ -180,7 +189,9 @@ impl Returning {
         let cause = format!("raftlog has only guessed {}", fields.join(", "));
         let answer = "confirm or correct the lines under [guessed] in the layout file that `inspect \
             --layout` prints, and pass the file to --redb-layout";
-        Some(Obstacle::question(cause, answer))
+        let text = format!("Is the guess for {} right?", fields.join(", "));
+        let question = Question::new(text, [Question::LAYOUT_FLAG]);
+        Some(Obstacle::question(cause, answer).in_short(question))
     }
 
     /// The question if entries were purged since the conversion, and no record in `stable` can say so.
@@ -190,7 +201,8 @@ impl Returning {
         let was_purged_at_conversion = note.left_with.is_some_and(|(first, _)| purged < first);
         // The old file shows that the application copes with a log that begins after its snapshot.
         let may_outrun_snapshot = note.had_outrun_snapshot() && self.state.bounds.is_some();
-        let stores_none = note.stores_no_purge_mark() && !layout.has(Role::Snapshot);
+        let is_denied = note.stores_no_purge_mark() || self.description.no_purge_mark;
+        let stores_none = is_denied && !layout.has(Role::Snapshot);
         let is_in_snapshot = self.description.snapshot_index(stable) >= Some(purged);
         if was_purged_at_conversion
             || layout.has(Role::Purged)
@@ -205,7 +217,8 @@ impl Returning {
         let answer = "if it does not, add --redb-key purged=none. If it does, save the output of \
             `inspect --layout` as a layout file, add a section [[record]] with that table, that key \
             and the field `purged` or `snapshot`, and pass the file to --redb-layout";
-        Some(Obstacle::question(cause, answer).omitting(Omission::PurgeMark))
+        let obstacle = Obstacle::question(cause, answer).in_short(question_about_purge_mark());
+        Some(obstacle.omitting(Omission::PurgeMark))
     }
 }
 
@@ -225,7 +238,10 @@ impl RecordedLayout {
         );
         let answer = "change the application to name these keys TABLE/KEY, or add --allow-loss \
             stable-keys to leave them out of the redb file";
-        Some(Obstacle::question(cause, answer).omitting(Omission::Keys(refused.len() as u64)))
+        let text = format!("May the key \"{}\" be left out?", refused.first()?.escape_ascii());
+        let question = Question::new(text, ["--allow-loss stable-keys"]);
+        let obstacle = Obstacle::question(cause, answer).in_short(question);
+        Some(obstacle.omitting(Omission::Keys(refused.len() as u64)))
     }
 
     /// An application without a purge mark takes the start of its log from its snapshot. So if the

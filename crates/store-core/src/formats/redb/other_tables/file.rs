@@ -36,6 +36,8 @@ pub struct RedbFile {
     pub header: Header,
     pub commit: Slot,
     pub tables: Vec<Table>,
+    /// Whether it is open only for a forecast, which copies no table, and so reads none in full.
+    pub is_peeked: bool,
     format: RedbFormat,
     /// The read budget of all walks over tables.
     buffer: PageBuffer,
@@ -69,7 +71,7 @@ impl RedbFile {
         // A table is read up to three times: to check it, to copy it and to compare it.
         let buffer = PageBuffer::with_read_budget(12);
         let format = format_of(&pages, &commit, &tables)?;
-        Ok(RedbFile { pages, header, commit, tables, format, buffer })
+        Ok(RedbFile { pages, header, commit, tables, is_peeked: false, format, buffer })
     }
 
     /// Refuses damage in any page outside multimap tables. [`RedbFile::digest`] checks those.

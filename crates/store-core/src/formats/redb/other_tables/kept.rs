@@ -27,6 +27,9 @@ impl KeptTables {
         shared: Vec<CopiedTable>,
         progress: &mut Progress<'_>,
     ) -> Result<KeptTables, StoreError> {
+        if file.is_peeked {
+            return Ok(KeptTables { digests: Vec::new(), tables, shared });
+        }
         let digests = tables.iter().map(|table| file.digest(table, progress));
         Ok(KeptTables { digests: digests.collect::<Result<_, _>>()?, tables, shared })
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::formats::embedded::Obstacle;
+use crate::formats::embedded::{Obstacle, Question};
 use crate::formats::redb::described::Part;
 use crate::formats::redb::note::{RedbNote, ends_of};
 use crate::formats::redb::other_tables::Whereabouts;
@@ -51,7 +51,12 @@ pub(super) fn question(name: &[u8], fix: Fix) -> Obstacle {
         ),
     };
     let cause = format!("the record {name:?} may describe the log, and would be outdated");
-    Obstacle::question(cause, &answer)
+    let answers = match fix {
+        Fix::Flag => vec![flag("last-index"), flag("first-index"), flag("other")],
+        Fix::Layout => vec![Question::LAYOUT_FLAG.to_owned(), flag("other")],
+    };
+    let question = Question::new(format!("What does {name:?} hold?"), answers);
+    Obstacle::question(cause, &answer).in_short(question)
 }
 
 /// The question about the rows and tables with these `names`, of which nobody has said what they are.
@@ -73,7 +78,10 @@ pub(super) fn question_about_unknown(names: &[Vec<u8>]) -> Obstacle {
          TABLE/KEY",
         flags.join(" ")
     );
-    Obstacle { is_unknown_row: true, ..Obstacle::question(cause, &answer) }
+    let verb = if names.len() == 1 { "Is" } else { "Are" };
+    let text = format!("{verb} {} unrelated to the log?", shown.join(", "));
+    let question = Question::new(text, [flags.join(" ")]);
+    Obstacle { is_unknown_row: true, ..Obstacle::question(cause, &answer).in_short(question) }
 }
 
 /// Where a FastLog stands. A reader of the redb file may not find these values.

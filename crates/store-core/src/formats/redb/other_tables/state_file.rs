@@ -80,7 +80,8 @@ impl StateFile {
     /// # Errors
     /// If it is not a redb file, or cannot be read.
     pub fn peek(fs: &dyn Fs, path: &Path) -> Result<StateFile, StoreError> {
-        let file = RedbFile::open(fs, path)?;
+        let mut file = RedbFile::open(fs, path)?;
+        file.is_peeked = true;
         Ok(StateFile { file, by_layout: Mutex::default(), rows_after_split: None, _lock: None })
     }
 

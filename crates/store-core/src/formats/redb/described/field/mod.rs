@@ -87,7 +87,7 @@ pub enum Step {
 #[serde(try_from = "String", into = "String")]
 pub struct Field {
     pub steps: Vec<Step>,
-    /// The number that stands for no value.
+    /// The number that stands for no value, or one of [`Field::NULL`], [`Field::ABSENT`] and [`Field::EMPTY`].
     pub none: Option<u128>,
 }
 
@@ -160,6 +160,9 @@ impl Step {
     }
 }
 
+/// No id of a node is longer. The length comes from a layout file, so it needs a limit.
+const ZERO_BYTES_MAX: usize = 1024;
+
 /// The type of the bytes after a step. Only a whole value or member has a type of redb.
 const UNTYPED: &Type = &Type::Bytes(None);
 
@@ -174,6 +177,10 @@ pub fn member<'t, 'b>(of: &'t Type, bytes: &'b [u8], at: usize) -> Option<(&'t T
 impl Field {
     /// As [`Field::none`]: the program writes null. No node has this id.
     pub const NULL: u128 = u128::MAX;
+    /// As [`Field::none`]: the program deletes the row.
+    pub const ABSENT: u128 = u128::MAX - 1;
+    /// As [`Field::none`]: the program writes an empty text.
+    pub const EMPTY: u128 = u128::MAX - 2;
 
     /// The value in `bytes`, the content of a value of the type `of`. `None` if it cannot be read,
     /// which is not the same as [`Value::None`].
@@ -181,6 +188,10 @@ impl Field {
         let value = read(&self.steps, of, bytes)?;
         let is_none = match (&value, self.none) {
             (Value::Number(number), Some(none)) => *number == none,
+            (Value::Bytes(bytes), Some(Field::EMPTY)) => bytes.is_empty(),
+            (Value::Bytes(bytes), Some(0)) if matches!(self.form(), Some(Form::Bytes(_))) => {
+                bytes.iter().all(|byte| *byte == 0)
+            }
             (Value::Bytes(bytes), Some(none)) => matches!(**bytes, [byte] if none == byte.into()),
             _ => false,
         };
@@ -202,7 +213,14 @@ impl Field {
 
     /// `value`, or the number that stands for it if it is [`Value::None`].
     fn stored<'v>(&self, value: &Value<'v>) -> Option<Value<'v>> {
-        Some(match (value, self.none.filter(|none| *none != Field::NULL), self.steps.last()) {
+        let none = self.none.filter(|none| ![Field::NULL, Field::ABSENT].contains(none));
+        Some(match (value, none, self.steps.last()) {
+            (Value::None, Some(Field::EMPTY), _) => Value::Bytes(Vec::new().into()),
+            (Value::None, Some(0), Some(Step::Plain(Form::Bytes(len))))
+                if *len <= ZERO_BYTES_MAX =>
+            {
+                Value::Bytes(vec![0; *len].into())
+            }
             (Value::None, Some(none), Some(Step::Plain(Form::Rest))) => {
                 Value::Bytes(vec![u8::try_from(none).ok()?].into())
             }

@@ -53,15 +53,32 @@ impl Step {
     }
 }
 
+/// The values of [`Field::none`] that are no numbers.
+const NONE_WORDS: [(&str, u128); 3] =
+    [("null", Field::NULL), ("absent", Field::ABSENT), ("empty", Field::EMPTY)];
+
+impl Field {
+    /// The value of [`Field::none`] for the `word` after `none`.
+    pub fn none_named(word: &str) -> Option<u128> {
+        let named = NONE_WORDS.into_iter().find(|(name, _)| *name == word);
+        named.map(|(_, none)| none).or_else(|| word.parse().ok())
+    }
+
+    pub fn word_for_none(none: u128) -> String {
+        match NONE_WORDS.into_iter().find(|(_, value)| *value == none) {
+            Some((word, _)) => word.to_owned(),
+            None => none.to_string(),
+        }
+    }
+}
+
 impl TryFrom<String> for Field {
     type Error = String;
 
     fn try_from(text: String) -> Result<Field, String> {
         let mut parts: Vec<&str> = text.splitn(STEPS_MAX, ',').map(str::trim).collect();
-        let none = parts.last().and_then(|last| match last.strip_prefix("none ")?.trim() {
-            "null" => Some(Field::NULL),
-            number => number.parse().ok(),
-        });
+        let none =
+            parts.last().and_then(|last| Field::none_named(last.strip_prefix("none ")?.trim()));
         parts.truncate(parts.len() - usize::from(none.is_some()));
         let step = |part: &str| {
             Step::named(part).ok_or_else(|| {
@@ -126,10 +143,7 @@ impl fmt::Display for Step {
 
 impl fmt::Display for Field {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let none = self.none.map(|none| match none {
-            Field::NULL => "none null".to_owned(),
-            number => format!("none {number}"),
-        });
+        let none = self.none.map(|none| format!("none {}", Field::word_for_none(none)));
         let parts: Vec<String> = self.steps.iter().map(Step::to_string).chain(none).collect();
         f.write_str(&parts.join(", "))
     }

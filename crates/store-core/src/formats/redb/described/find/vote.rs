@@ -24,6 +24,7 @@ use crate::formats::redb::described::holds_number;
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::described::records::value_words;
+use crate::formats::redb::described::rival_terms::{ELECTIONS_MAX, LastEntry, rival_of_term};
 use crate::formats::redb::words::Topic;
 use named::by_names;
 use raftlog_model::IndexRange;
@@ -57,10 +58,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Whether elections without a winner can have led to this term. A node that is cut off starts one
-    /// election a second, but bytes that are read at a wrong place give far higher numbers.
+    /// Whether elections without a winner can have led to this term.
     fn may_have_reached(self, term: u64) -> bool {
-        const ELECTIONS_MAX: u64 = 100_000;
         term <= self.term_near.unwrap_or(ELECTIONS_MAX).saturating_add(ELECTIONS_MAX)
     }
 }
@@ -184,6 +183,29 @@ impl Claim {
         self
     }
 
+    /// Without names, only a Raft library says which of two plausible numbers in `row` is the term.
+    fn doubting_second_term(self, row: &RecordRow<'_>, context: Context) -> Claim {
+        let is_message = row.is_hard_state_of_raft_rs()
+            && self.field(Role::CurrentTerm).is_some_and(Field::is_protobuf);
+        let is_of_raft_rs =
+            is_message || context.is_of_raft_rs && self.field(Role::Commit).is_some();
+        let has_entries_of_openraft = context.codec.is_some() || context.has_leader == Some(true);
+        let is_of_openraft = has_entries_of_openraft && self.field(Role::Granted).is_some();
+        // The terms of the entries are known only for the first group, which therefore decides.
+        let is_later_group = context.term_near.is_none() && context.has_leader.is_some();
+        if is_of_raft_rs || is_of_openraft || is_later_group {
+            return self;
+        }
+        let index = context.bounds.map_or(0, |bounds| bounds.last().0);
+        let last = LastEntry { index, term: context.term_min };
+        match rival_of_term(&self.fields, &row.of, &row.value, last) {
+            Some(rival) => {
+                self.doubted(format!("another number in it, {rival}, could be the term too"))
+            }
+            None => self,
+        }
+    }
+
     /// Turns the term of this claim into the term of the vote, because another record has the current term.
     fn beside_current_term(mut self) -> Claim {
         for (role, _) in &mut self.fields {
@@ -223,7 +245,7 @@ impl Votes {
     pub fn find(rows: &[&RecordRow<'_>], context: Context) -> Votes {
         let mut votes = Votes::default();
         let Some(mut term) = current_term(rows, context) else { return votes };
-        term.claim = term.claim.doubting_raw_id(context);
+        term.claim = term.claim.doubting_raw_id(context).doubting_second_term(term.row, context);
         if context.bounds.is_none() && is_text(&term.row.value) {
             term.claim = term.claim.doubting_letter();
         }

@@ -41,6 +41,7 @@ impl Returning {
         if let Some(file) = &given.file {
             description.types.extend(given.file_types());
             description.no_commit |= file.no_commit;
+            description.no_purge_mark |= file.no_purge_mark;
             description.incomplete.clone_from(&file.incomplete);
             self.format = file.format().unwrap_or(self.format);
         }
@@ -54,7 +55,9 @@ impl Returning {
         let hard = &self.state.hard;
         let current_vote = current_candidate(hard).and_then(|node| value_of(node).as_u64());
         // A layout that the user has given, or that an earlier release has recorded, may have been wrong.
-        let is_proven = note.is_seen_certain && !recorded.is_confirmed;
+        let is_proven = note.is_seen_certain
+            && !recorded.is_confirmed
+            && recorded.ambiguous_term(&self.state, note).is_none();
         let oldest_term = note.left_terms.map_or(0, |(of_last_entry, _)| of_last_entry);
         let possible_terms = oldest_term..=hard.term.unwrap_or_default().0;
         for (role, current) in

@@ -15,7 +15,7 @@ use super::{Adapted, Returning};
 use crate::api::{Names, RedbFormat};
 use crate::codec::{LeaderIdForm, ValueCodec};
 use crate::formats::embedded::raft_rs::{STORED_WHOLE, is_only_metadata, is_opaque};
-use crate::formats::embedded::{GroupLayout, Obstacle, Record as AdapterRecord};
+use crate::formats::embedded::{GroupLayout, Obstacle, Question, Record as AdapterRecord};
 use crate::formats::redb::described::field::{Field, Step};
 use crate::formats::redb::described::for_adapter::{has_only_fields_of, role_of};
 use crate::formats::redb::described::key::GROUP;
@@ -214,7 +214,11 @@ impl RecordedLayout {
              {}=TABLE/KEY, if the record is in protobuf",
             own.role()
         );
-        Obstacle { record: Some(own), ..Obstacle::question(cause, &answer) }
+        let question = Question::new(
+            format!("Where is the record \"{}\" stored?", key.escape_ascii()),
+            [format!("--redb-key {}=TABLE/KEY", own.role())],
+        );
+        Obstacle { record: Some(own), ..Obstacle::question(cause, &answer).in_short(question) }
     }
 
     /// Whether the `old` value and the fields of `record` agree with the encoding of the adapter's `new` value.

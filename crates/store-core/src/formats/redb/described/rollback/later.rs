@@ -36,6 +36,10 @@ impl Returning {
         self.description.layout.log.leader.is_some()
     }
 
+    pub fn has_leader_in_mark(&self) -> bool {
+        self.description.layout.has(Role::PurgedLeader)
+    }
+
     /// A node that the application may vote for.
     pub fn later_candidate(&self, lookup: Lookup<'_>) -> Candidate {
         // A vote of 16 bytes may be a number. An application without a library passes its digits.

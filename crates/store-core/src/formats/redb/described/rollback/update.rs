@@ -8,13 +8,14 @@
 //! 3. A record that the application has kept up to date itself stays as it is.
 //! 4. A record is only rewritten if nothing suggests that the layout misreads it (`rewrite`).
 
+mod no_vote;
 mod rewrite;
 mod vote;
 
 use super::{Lookup, Returning};
 use crate::codec::Flavor;
 use crate::codec::raft_protobuf::{has_voters, snapshot_metadata, write_snapshot_metadata};
-use crate::formats::embedded::{Obstacle, Omission, Record as AdapterRecord};
+use crate::formats::embedded::{Obstacle, Omission, Question, Record as AdapterRecord};
 use crate::formats::redb::described::field::Value;
 use crate::formats::redb::described::fit::Ends;
 use crate::formats::redb::described::layout::{Record, Role};
@@ -99,7 +100,10 @@ impl<'u> Update<'u> {
 
     /// Writes each part that can be written, and adds an obstacle for each other part.
     pub(super) fn run(&mut self, obstacles: &mut Vec<Obstacle>) {
-        let mut vote = self.write_vote();
+        let about_no_vote = self.question_about_no_vote();
+        let is_vote_known = about_no_vote.is_none();
+        obstacles.extend(about_no_vote);
+        let mut vote = if is_vote_known { self.write_vote() } else { Ok(()) };
         let mark = self.write_purge_mark();
         let ends = self.write_ends();
         let commit = self.write_commit();
@@ -107,9 +111,11 @@ impl<'u> Update<'u> {
             // A leader of openraft would otherwise resume, and answer reads at the old commit index.
             vote = self.apply(&[(Role::Granted, number(0))]);
         }
-        let vote = vote.and_then(|()| self.compare_vote());
+        if is_vote_known {
+            vote = vote.and_then(|()| self.compare_vote());
+        }
         for cause in [vote, mark, ends].into_iter().filter_map(Result::err) {
-            obstacles.push(Obstacle::question(cause, CORRECT_LAYOUT));
+            obstacles.push(Obstacle::about_layout(cause, CORRECT_LAYOUT));
         }
         // The question about guesses already covers a commit index in a record with a guessed field.
         let mut commit_fields = self.description.layout.fields(Role::Commit);
@@ -124,16 +130,20 @@ impl<'u> Update<'u> {
 
     fn question_about_commit(&self, why: &str) -> Obstacle {
         let cause = format!("the application would not find the current commit index: {why}");
-        let answer = if self.description.layout.has(Role::Commit) {
-            format!(
+        if self.description.layout.has(Role::Commit) {
+            let answer = format!(
                 "{CORRECT_LAYOUT}. If a leader can send the commit index again, --allow-loss commit-index is safe too"
-            )
-        } else {
-            format!(
-                "if the application stores no commit index, add --redb-key committed=none. Otherwise {CORRECT_LAYOUT}"
-            )
-        };
-        Obstacle::question(cause, &answer).omitting(Omission::CommitIndex)
+            );
+            return Obstacle::about_layout(cause, &answer).omitting(Omission::CommitIndex);
+        }
+        let answer = format!(
+            "if the application stores no commit index, add --redb-key committed=none. Otherwise {CORRECT_LAYOUT}"
+        );
+        let answers = ["--redb-key committed=none", Question::LAYOUT_FLAG];
+        let question = Question::new("Is the commit index stored?", answers)
+            .with_choice("If it is not, add to [file]", &["no_commit = true"])
+            .with_choice("If it is, add to its [[record]]", &["commit = \"FIELD\""]);
+        Obstacle::question(cause, &answer).in_short(question).omitting(Omission::CommitIndex)
     }
 
     fn write_purge_mark(&mut self) -> Result<(), String> {
@@ -331,6 +341,8 @@ impl<'u> Update<'u> {
             let Some(field) = record.fields.get(role) else { continue };
             let is_current = if field.is_unknown() {
                 !role.is_term_or_vote() && self.has_in_unread_part(record, value)
+            } else if *role == Role::Vote && *value == Value::None {
+                self.has_no_vote_in(record, field)
             } else {
                 self.records().read(record, field).as_ref() == Some(value)
             };

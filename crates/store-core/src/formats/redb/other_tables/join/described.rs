@@ -36,10 +36,15 @@ impl DescribedJoin {
         }
         let (mut shared, mut shared_rows) = (Vec::new(), 0);
         for table in &own {
+            let has_known_order = TableTypes::of(table).key.parsed().has_known_order();
+            // An imported store still has its entries, which a forecast must not read.
+            if file.is_peeked && has_known_order && description.is_log_table(table) {
+                continue;
+            }
             let copied = CopiedTable::new(table, Some(description), false);
             match copied.count(&file.pages)? {
                 0 => {}
-                rows if TableTypes::of(table).key.parsed().has_known_order() => {
+                rows if has_known_order => {
                     shared.push(copied);
                     shared_rows += rows;
                 }

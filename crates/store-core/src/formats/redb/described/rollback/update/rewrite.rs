@@ -1,7 +1,7 @@
 //! Computes the new bytes of one record. A wrong record could make the application misread its log, so
 //! every sign of a wrong layout is an error.
 //!
-//! 1. A row that holds only the vote is removed for "no vote", unless the layout has a form for that.
+//! 1. A row that holds only the vote is removed for "no vote", if its field says `none absent`.
 //! 2. The encoding of the record and of each new value must be known.
 //! 3. No part of the record that the layout does not describe may become outdated.
 //! 4. The new bytes must read as the new values, and writing the old values must restore the old bytes.
@@ -73,13 +73,11 @@ impl Update<'_> {
         if record.fields.len() == 1
             && let Some(vote) = record.fields.get(&Role::Vote)
             && rewrite.new_value(Role::Vote) == Some(&Value::None)
-            && !has_own_none(vote)
+            && vote.none == Some(Field::ABSENT)
         {
-            // A new store has no such row either, so the application copes with its absence.
             return Ok(None);
         }
         self.refuse_unknown_encoding(&rewrite)?;
-        self.refuse_unknown_none(&rewrite)?;
         self.refuse_half_update(&rewrite)?;
 
         let mut values = changes.to_vec();
@@ -118,20 +116,6 @@ impl Update<'_> {
         Ok(())
     }
 
-    fn refuse_unknown_none(&self, rewrite: &Rewrite<'_>) -> Result<(), String> {
-        let Rewrite { record, of, .. } = *rewrite;
-        for (field, value) in rewrite.changed_fields() {
-            if *value != Value::None || rewrite.old_value(field) == Some(Value::None) {
-                continue;
-            }
-            // The field loses its value, and the old bytes are no example of that.
-            if !may_be_empty(record, field) || self.may_have_version_for_tag(field, of) {
-                return Err(question_about_none(field));
-            }
-        }
-        Ok(())
-    }
-
     /// Whether release 0.9.0 or an earlier one has given `record` a width and a byte order that no other number
     /// of the application shows.
     fn was_guessed_from_zeros(&self, record: &Record) -> bool {
@@ -149,18 +133,6 @@ impl Update<'_> {
         }
         let shown = Vec::from_iter(examples.into_iter().filter_map(fixed_number));
         record.fields.values().filter_map(fixed_number).any(|number| !shown.contains(&number))
-    }
-
-    /// Whether the tag of an optional `field` may be a version byte, because the term begins with one too.
-    fn may_have_version_for_tag(&self, field: &Field, of: &Type) -> bool {
-        let begins_with_tag = |field: &Field| matches!(field.steps[..], [Step::Optional(_)]);
-
-        let mut terms = self.description.layout.fields(Role::CurrentTerm);
-        matches!(of, Type::Bytes(_))
-            && !self.description.is_declared()
-            && field.none.is_none()
-            && begins_with_tag(field)
-            && terms.any(|(_, term)| begins_with_tag(term))
     }
 
     /// Refuses changes after which a part of the record that no field describes would be outdated: the
@@ -260,39 +232,6 @@ impl Update<'_> {
 fn fixed_number(field: &Field) -> Option<Number> {
     let Step::Plain(Form::Number(number)) = field.steps.last()? else { return None };
     (number.width() > Some(1)).then_some(*number)
-}
-
-/// Offers each line of a layout file that would say how the application writes "no vote" in `field`.
-fn question_about_none(field: &Field) -> String {
-    let line = |none| {
-        let field = Field { none: Some(none), ..field.clone() };
-        format!("`vote = {:?}`", field.to_string())
-    };
-    let mut question = format!(
-        "raftlog does not know what the application stores for \"no vote\". If it stores 0, the field is {}",
-        line(0)
-    );
-    if matches!(field.steps.last(), Some(Step::Path(..))) {
-        question += &format!(". If it stores null, the field is {}", line(Field::NULL));
-    }
-    question
-}
-
-/// Whether the layout says how the application writes "no value".
-fn has_own_none(field: &Field) -> bool {
-    field.none.is_some() || matches!(field.steps.last(), Some(Step::Optional(_)))
-}
-
-/// Whether the layout or a library defines the form of "no value". JSON, msgpack and CBOR do not show an
-/// `Option` that has a value, but the `voted_for` of openraft is an `Option`.
-fn may_be_empty(record: &Record, field: &Field) -> bool {
-    match field.steps.last() {
-        Some(Step::Path(_, path)) if record.has(Role::Granted) => {
-            field.none.is_some() || path.last().is_some_and(|name| name == "voted_for")
-        }
-        Some(Step::Plain(Form::Rest)) => true,
-        _ => has_own_none(field),
-    }
 }
 
 /// Whether a record contains the name of a checksum, or has four bytes before or after its fields that

@@ -55,7 +55,7 @@ impl Update<'_> {
     }
 
     /// Whether the records lack something of the HardState `new`, whose term is `term`.
-    fn is_vote_outdated(&self, new: &HardState, term: u64) -> bool {
+    pub(super) fn is_vote_outdated(&self, new: &HardState, term: u64) -> bool {
         let old = self.records().hard_state();
         if new.term != old.term {
             return new.term > old.term;
@@ -85,7 +85,7 @@ impl Update<'_> {
     }
 
     /// The HardState of the FastLog, with its candidate as the layout reads it in a record.
-    fn hard_state_to_write(&self) -> HardState {
+    pub(super) fn hard_state_to_write(&self) -> HardState {
         let mut hard = self.state.hard.clone();
         if let Some(vote) = &mut hard.vote
             && let Some(node) = &vote.candidate
