@@ -99,8 +99,9 @@ impl Bench {
         file.lock()?;
         let mut node = Command::new("sleep").arg("86400").stdin(file).spawn()?;
         fs::write(path("stop"), format!("kill {}; flock {locked} touch stopped", node.id()))?;
-        let settings =
-            "DATA=node LOG=node/raft.redb BACKUPS=backups STOP='sh stop' START='touch started'";
+        // The generated log was never purged, which leaves a question about its rollback.
+        let settings = "DATA=node LOG=node/raft.redb BACKUPS=backups STOP='sh stop' \
+            START='touch started' ROLLBACK_BY_EXPORT=yes";
         let ended =
             self.shell(release, &format!("sync -f node; {settings} sh \"$SCRIPTS/{script}\""));
         node.kill()?;

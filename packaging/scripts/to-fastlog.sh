@@ -15,10 +15,15 @@
 #   GROUP_PATTERN if each group has its own table, and the node may have only one: their names,
 #                 such as 'log_{}'
 #   LOGS_TABLE    only if the application has one group, in a table with a number: that table
+#   KEYS          the answers to the questions about the rollback: the values of --redb-key,
+#                 such as "purged=none no-vote=0"
+#   ROLLBACK_BY_EXPORT
+#                 yes, if the application rolls back with export_to, which settles these questions
+#   OWN_RECORDS   yes, to convert with --own-records, which has no questions
 #
 # Before STOP, the script rehearses the backup and the conversion on a live copy, to find a missing
-# layout, consent, permission or space. Any failure ends the script, unless only the live copy has
-# failed: then the script prints a note and continues.
+# layout, answer, consent, permission or space. Any failure ends the script, unless only the live
+# copy has failed: then the script prints a note and continues.
 #
 # After STOP, it waits up to 30 seconds for the application to release its log, copies the node to
 # BACKUPS, and runs `raftlog migrate --in-place --strict`. Once the node is converted and checked,
@@ -48,6 +53,8 @@ set -eu
 main() {
     exit_code=0
     read_arguments "$@"
+    check_switch ROLLBACK_BY_EXPORT "${ROLLBACK_BY_EXPORT:-}"
+    check_switch OWN_RECORDS "${OWN_RECORDS:-}"
     lock_node
     choose_paths
     if has_copy && is_converted; then
@@ -73,8 +80,17 @@ main() {
 }
 
 flags_hint="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC.
-For --redb-group-pattern and --redb-logs-table, set GROUP_PATTERN and LOGS_TABLE."
+For --redb-group-pattern and --redb-logs-table, set GROUP_PATTERN and LOGS_TABLE.
+For --redb-key, set KEYS. For --rollback-by-export or --own-records, set ROLLBACK_BY_EXPORT=yes or OWN_RECORDS=yes."
 archive_report=
+
+# check_switch NAME VALUE. Any value would set the flag, even "no".
+check_switch() {
+    case $2 in
+        '' | yes) ;;
+        *) refuse "$EXIT_USAGE" "$1 is $2, but must be yes or unset." ;;
+    esac
+}
 
 choose_paths() {
     [ -e "$LOG" ] || refuse_file "$EXIT_NOT_FOUND" "LOG is $LOG, which does not exist."
@@ -98,8 +114,12 @@ backup() {
 }
 
 migrate() {
+    for key in ${KEYS:-}; do
+        set -- "$@" --redb-key "$key"
+    done
     with_layout raftlog_without_undo migrate "$LOG" "$NEW_LOG" --to fastlog --in-place --strict \
-        ${STATE:+--other-tables-to "$STATE"} "$@"
+        ${STATE:+--other-tables-to "$STATE"} ${ROLLBACK_BY_EXPORT:+--rollback-by-export} \
+        ${OWN_RECORDS:+--own-records} "$@"
 }
 
 is_converted() {

@@ -16,7 +16,7 @@
 #                 --redb-format, if its FastLog does not record them
 #   LAYOUT        only to correct the layout that the FastLog records: the file for --redb-layout
 #   KEYS          only if the FastLog does not record the roles of some keys: the values of
-#                 --redb-key, such as "purged=last_purged_log_id other=epoch"
+#                 --redb-key, such as "purged=KEY no-vote=0"
 #
 # Before STOP, the script rehearses the backup and the conversion on a live copy, to find a missing
 # layout, consent, permission or space. Any failure ends the script, unless only the live copy has
@@ -30,6 +30,10 @@
 #
 # After START, it packs the copy, moves the old files to BACKUPS, and removes the copy. If the log's
 # disk lacks room for the new log to double and 256 MiB more, these steps run before START.
+#
+# If the rollback has written a table or a record of which raftlog has seen no example, the old files
+# stay in the node, so that `raftlog revert` can restore the FastLog. The script then prints the
+# command that moves them.
 #
 # Files in BACKUPS:
 #
@@ -175,10 +179,24 @@ finish() {
     if [ "$code" = "$EXIT_NOT_FOUND" ]; then
         source_log=$LOG
     fi
-    run raftlog discard "$source_log" --move-to "$destination" || return
-    # An import keeps the old redb file.
-    run raftlog discard --quiet "$LOG" --move-to "$destination" || return
+    if is_unconfirmed; then
+        say "The old files stay in the node, because raftlog could not confirm all that the rollback has written.
+If the application cannot read its log, stop it, and restore the FastLog with the first command.
+Otherwise move the old files with the second:
+raftlog revert '$LOG'
+raftlog discard '$LOG' --move-to '$destination'" >&2
+    else
+        run raftlog discard "$source_log" --move-to "$destination" || return
+        # An import keeps the old redb file.
+        run raftlog discard --quiet "$LOG" --move-to "$destination" || return
+    fi
     remove_copy
+}
+
+# The journal of the rollback has this fact, so a repeated run finds it too.
+is_unconfirmed() {
+    capture raftlog discard "$source_log" --move-to "$destination" --dry-run --json
+    say "$output" | grep -q '"unconfirmed_rollback": *true'
 }
 
 # BEGIN shared steps. In the repository, edit packaging/scripts/shared.in and run `update` there.

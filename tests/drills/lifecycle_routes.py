@@ -59,6 +59,8 @@ def script(node: Node) -> Outcome:
         settings.append(f"NEW_LOG={node.fastlog}")
     if node.shape.machine == "shared":
         settings.append(f"STATE={node.state}")
+    # The application has `export_to`, and a log that was never purged does not show its purge mark.
+    settings.append("ROLLBACK_BY_EXPORT=yes")
     return node.shell.run("env", *settings, "sh", SCRIPTS / ("to-redb.sh" if node.on_fastlog else "to-fastlog.sh"))
 
 
