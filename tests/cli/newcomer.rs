@@ -104,8 +104,8 @@ fn a_conversion_says_which_flag_answers_its_question() {
         shell.prints(0, &format!("raftlog {convert} --dry-run -v"), flag);
         let printed = shell.run(0, &format!("raftlog {convert}"));
         let notes = Vec::from_iter(printed.lines().filter(|line| line.starts_with("  note ")));
-        let [summary, question, _how_to_answer] = notes[..] else { panic!("{printed}") };
-        assert!(summary.contains("works now") && question.contains(flag), "{printed}");
+        let [summary, question, ..] = notes[..] else { panic!("{printed}") };
+        assert!(summary.contains("needs 1 answer") && question.contains(flag), "{printed}");
         shell.run(0, &format!("raftlog migrate {log} {log}-back.redb --to redb"));
     }
 }

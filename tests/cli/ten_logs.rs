@@ -146,7 +146,7 @@ fn the_name_of_a_servers_log_does_not_make_a_log_that_servers() {
         let case = node(log);
         assert!(case.out("inspect d").starts_with("Raft log in redb"));
         case.says("backup d b.tar --dry-run", 0, &["store   redb\n"]);
-        let plan = case.says("migrate d --dry-run", 0, &["note       rollback: works"]);
+        let plan = case.says("migrate d --dry-run", 0, &["note       rollback: "]);
         assert!(plan.contains("loses nothing"), "{plan}");
     }
 }
@@ -163,10 +163,10 @@ fn only_a_log_that_has_lost_its_beginning_is_called_purged() {
 fn the_rollback_is_one_sentence_and_its_questions_follow() {
     let case = node("02-json");
     for (log, sentence) in
-        [("02-json", "has deleted old entries, it needs"), ("10-onebucket", "has not voted")]
+        [("02-json", "after a compaction"), ("10-onebucket", "in a term without a vote")]
     {
-        let plan = case.says(&format!("migrate {log} --dry-run"), 0, &[sentence, "--redb-layout"]);
-        assert_eq!(plan.matches("add your answers").count(), 1, "{plan}");
+        let plan = case.says(&format!("migrate {log} --dry-run"), 0, &[sentence, "--redb-key"]);
+        assert_eq!(plan.matches("explain questions").count(), 1, "{plan}");
         case.run(0, &format!("raftlog migrate {log} --in-place"));
         let wanted = [sentence, "--redb-layout", "raftlog explain rollback"];
         case.says(&format!("inspect {log} -v"), 0, &wanted);

@@ -144,8 +144,8 @@ fn a_purged_log_without_a_mark_is_not_asked_for_one() {
 #[test]
 fn the_forecast_keeps_a_condition_that_the_supplied_layout_does_not_remove() {
     let case = nodes();
-    case.says("inspect started", 0, &["a term in which it has not voted"]);
-    case.says("rollback unvoted", 12, &["none 0"]);
+    case.says("inspect started", 0, &["in a term without a vote"]);
+    case.says("rollback unvoted", 12, &["--redb-key no-vote=0"]);
 }
 
 #[test]

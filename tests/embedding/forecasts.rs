@@ -367,6 +367,7 @@ fn the_loss_of_a_marker_is_no_consent_to_lose_entries_of_the_whole_node() {
         notes: Vec::new(),
         space_needed_bytes: 0,
         space_free_bytes: None,
+        is_unconfirmed: false,
     };
     assert!(!plan.losses_of_node().entries);
 }

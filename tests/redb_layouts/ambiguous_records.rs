@@ -359,11 +359,11 @@ fn a_rollback_writes_no_guess_and_one_answer_cures_a_refusal() {
 }
 
 #[test]
-fn a_store_that_shows_every_fact_gets_no_question() {
+fn a_node_id_beside_the_vote_gets_no_question() {
     let style = STYLES.iter().find(|style| style.name == "a node id beside two keys").unwrap();
     let rng = &mut Rng::with_seed(1);
     let mut life = Life::draw(rng, style);
-    assert!(!life.convert());
+    life.case.out(&format!("{CONVERT} --redb-key no-vote=0"));
     assert!(!life.has_question_before_purge());
     life.vote_and_append(rng);
     life.case.out("rollback n");

@@ -11,7 +11,8 @@ const RUNBOOK: &str = "mkdir -p backups; raftlog runbook redb-to-fastlog --nodes
     STOP='touch stopped' START=true HEALTH=true PATIENCE=2 LOG=raft.redb BACKUPS=$PWD/backups \
     LAYOUT=$PWD/layout sh runbook.sh";
 const TO_FASTLOG: &str = concat!(
-    "mkdir -p backups; STOP='touch stopped' DATA=n LOG=n/raft.redb BACKUPS=backups LAYOUT=layout sh '",
+    "mkdir -p backups; STOP='touch stopped' DATA=n LOG=n/raft.redb BACKUPS=backups LAYOUT=layout \
+     KEYS=purged=none sh '",
     env!("CARGO_MANIFEST_DIR"),
     "/packaging/scripts/to-fastlog.sh'"
 );

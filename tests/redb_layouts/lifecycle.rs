@@ -15,6 +15,8 @@
 
 #![allow(clippy::print_stdout)]
 
+mod on_engine;
+
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -231,7 +233,11 @@ impl Node {
     }
 
     pub fn convert(&mut self) -> Outcome {
-        let command = "migrate n --to fastlog --in-place";
+        self.convert_with("")
+    }
+
+    fn convert_with(&mut self, flags: &str) -> Outcome {
+        let command = &format!("migrate n --to fastlog --in-place {flags}");
         let (mut code, mut report) = self.as_declared(command);
         if code == 12 {
             (code, report) = self.as_declared(&format!("{command} --other-tables-to {STATE}"));
@@ -239,8 +245,7 @@ impl Node {
         if ![0, 3].contains(&code) {
             return Outcome::Refused;
         }
-        self.promises_rollback =
-            report["result"]["rollback"] == json!({"route": "migrate", "reasons": []});
+        self.promises_rollback = is_promise(&report);
         let groups = read_fastlog_at(&self.path(FASTLOG));
         let mut outcome =
             if groups.len() == self.histories.len() { Outcome::Right } else { Outcome::Wrong };
@@ -289,14 +294,16 @@ impl Node {
         for (history, (_, steps)) in self.histories.iter().zip(&all_steps) {
             run_on_engine(design, &fastlog, history, steps);
         }
-        // Whether a purge removes the last entry of a leader is not known at the conversion.
-        self.promises_rollback &= self.histories.iter().all(History::shows_leader_of_mark);
         true
     }
 
     pub fn roll_back(&mut self, flags: &str) -> Outcome {
-        let command = format!("rollback n {flags}");
-        let (code, report) = self.as_declared(&command);
+        let answer = self.as_declared(&format!("rollback n {flags}"));
+        self.compare_rollback(answer)
+    }
+
+    /// Compares the result of a rollback with the forecast, and with the file that the application would write.
+    fn compare_rollback(&mut self, (code, report): (i32, Value)) -> Outcome {
         if ![0, 3].contains(&code) {
             let violation =
                 format!("forecast: the rollback is refused: {}", report["error"]["message"]);
@@ -313,6 +320,11 @@ impl Node {
             Err(_) => self.wrong("rollback"),
         }
     }
+}
+
+/// Whether the `report` of `migrate` or `inspect` says that the rollback works.
+fn is_promise(report: &Value) -> bool {
+    report["result"]["rollback"] == json!({"route": "migrate", "reasons": []})
 }
 
 /// The outcomes of the conversion and the rollback of a plain store, and the violations.

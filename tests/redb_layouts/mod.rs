@@ -19,6 +19,7 @@ mod plain_numbers;
 mod program;
 mod property;
 mod purge_marks;
+mod questions;
 mod rollback;
 mod rules;
 mod samples;

@@ -165,7 +165,7 @@ fn the_groups_of_an_empty_log_are_taken_from_the_keys_of_its_records() {
 fn the_rollback_of_a_log_without_a_purge_mark_depends_on_its_snapshot() {
     let numbers = [("last_included_index", 90), ("last_included_term", 3), ("commit_index", 118)];
     let case = node(rows(91..=120), &numbers);
-    case.says("migrate n --in-place", 0, &["unless the application deletes entries beyond"]);
+    case.says("migrate n --in-place --redb-key no-vote=0", 0, &["the stored snapshot must cover"]);
     case.says("inspect n -v", 0, &["last_included_index", "at each snapshot"]);
 }
 
@@ -177,7 +177,7 @@ fn the_rollback_of_a_split_needs_no_flag() {
     let tables = [("state", records(&numbers)), ("orders", vec![("first", b"open".to_vec())])];
     write_redb(&case.path("n/raft.redb"), &[("raft_log", rows(91..=120))], &tables);
     let line = "works, with `raftlog rollback`";
-    let split = "migrate n --in-place --other-tables-to n/state.redb";
+    let split = "migrate n --in-place --other-tables-to n/state.redb --redb-key no-vote=0";
     case.says(split, 0, &[line, "with its state machine in state.redb"]);
     case.says("inspect n", 0, &[line]);
     case.says("rollback n", 0, &["other tables from n/state.redb"]);
@@ -195,7 +195,7 @@ fn a_row_beside_the_term_is_no_vote_merely_because_of_its_table() {
 #[test]
 fn a_node_id_is_no_purge_mark() {
     let case = node(rows(91..=120), &[("node_id", 90)]);
-    case.says("migrate n --to fastlog --in-place", 0, &["works, with `raftlog rollback`"]);
+    case.says("migrate n --in-place --redb-key no-vote=0", 0, &["works, with `raftlog rollback`"]);
 }
 
 #[test]

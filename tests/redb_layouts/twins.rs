@@ -160,7 +160,9 @@ fn vote_before(term: u64, number: u64) -> Vec<u8> {
 /// A converted log of the entries up to `last`, which has voted and committed one more entry since.
 fn after_commit(last: u64, number: u64) -> Case {
     let records = [("hard_state", vote_before(9, number))];
-    let case = written(&contents(1..=last, binary_entry, &records));
+    // `number` is below the term of the entries, so it cannot be the current term.
+    let entry = |index| [numbers(&[8, index]), b"set x".into()].concat();
+    let case = written(&contents(1..=last, entry, &records));
     convert(&case);
     vote(&case, Some(Candidate::Id(3)));
     run(&case, &GroupId::Unnamed, |log, group| {
@@ -195,6 +197,15 @@ fn only_a_number_below_the_last_index_shows_that_it_is_the_commit_index() {
     let case = after_commit(6, 4);
     case.raftlog(0, ROLL_BACK);
     assert_eq!(rolled_back(&case, "hard_state"), vote_before(10, 7));
+}
+
+#[test]
+fn a_big_endian_number_before_the_term_does_not_hide_it() {
+    // The node 3 has led in the term 1, and the current term is 3.
+    let entry = |index: u64| [index, 3, 1].map(u64::to_be_bytes).concat();
+    let state = json_object(&[("term", json!(3)), ("voted_for", json!(5))]);
+    let case = written(&contents(1..=50, entry, &[("hard_state", state)]));
+    case.says(CONVERT, 12, &["cannot tell which field of entry 50 is the term"]);
 }
 
 /// Encodes an entry with an index and a term.

@@ -105,7 +105,7 @@ fn the_script_stops_only_a_node_on_which_the_adapter_will_start() {
 
     // The same store, before its first snapshot.
     let case = Tables::of("cedar-steady").node();
-    case.run(0, &script);
+    case.run(0, &format!("export ROLLBACK_BY_EXPORT=yes; {script}"));
     assert!(case.path("stopped").exists());
     adapter(&case).open().unwrap();
 }
@@ -188,12 +188,8 @@ fn a_second_conversion_changes_only_what_an_option_asks_for() {
 fn inspect_has_the_details_of_the_rollback_before_and_after_the_conversion() {
     let case = field();
     case.says("inspect 03-bincode -v", 0, &["--redb-layout"]);
-    case.says(
-        "migrate 03-bincode --in-place",
-        0,
-        &["has deleted old entries, it needs", "purged=none"],
-    );
-    case.says("inspect 03-bincode -v", 0, &["has deleted old entries, it needs", "--redb-layout"]);
+    case.says("migrate 03-bincode --in-place", 0, &["after a compaction", "purged=none"]);
+    case.says("inspect 03-bincode -v", 0, &["after a compaction", "--redb-layout"]);
     // Only the purge mark and the snapshot are asked for: "no vote" can be written.
     let plan = Tables::of("hazel-steady").node().report(0, "migrate n --dry-run");
     assert_eq!(plan["result"]["rollback"]["reasons"].as_array().unwrap().len(), 2, "{plan}");

@@ -8,7 +8,7 @@ use crate::redb_layouts::tables::{Cell, Contents, Type};
 pub struct Files {
     pub contents: Contents,
     serialiser: Serialiser,
-    /// The rows that say "no vote" or "not purged". A new node lacks them, so its program copes with that.
+    /// The rows that say "not purged". A new node lacks them, so its program copes with that.
     blanks: BTreeSet<(String, Vec<u8>)>,
 }
 

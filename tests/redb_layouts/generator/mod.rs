@@ -18,13 +18,12 @@ use std::fmt;
 use fastrand::Rng;
 use raftlog::model::{GroupId, LogId, LogIndex, Term};
 
-use self::design::Machine;
 use self::encoding::Places;
 use self::files::balance;
 use super::rules::{Log, Logs, runs};
 use super::tables::{Cell, Contents, Type};
 
-pub use self::design::Design;
+pub use self::design::{Design, Machine};
 pub use self::encoding::Serialiser;
 pub use self::files::{Files, add_machine_table};
 pub use self::history::{History, Position};

@@ -13,7 +13,7 @@ pub struct Record {
     /// Some programs have no row until the node has voted.
     pub value: Option<Cell>,
     pub places: Places,
-    /// Whether the value only says that there is no vote or no purge mark.
+    /// Whether the value only says that there is no purge mark.
     pub is_blank: bool,
     /// Its place, if that is not the one of the other records.
     pub home: Option<Home>,
@@ -65,9 +65,6 @@ impl Design {
                 all
             }
         };
-        if let Some(vote) = records.get_mut(1) {
-            vote.is_blank = history.vote.is_none();
-        }
         if let Some(marks) = self.marks {
             records.extend(self.mark_records(marks, history));
             return self.in_style(records, history);
@@ -117,6 +114,16 @@ impl Design {
             }
         };
         Address { table: table.to_owned(), key_type, key, key_form }
+    }
+
+    /// The value of `--redb-key no-vote` that its source shows.
+    pub fn no_vote(&self) -> &'static str {
+        match &self.records {
+            Records::Typed(Type::OptionU64) => "null",
+            Records::Typed(_) => "absent",
+            _ if self.is_zero_no_vote => "0",
+            _ => "null",
+        }
     }
 
     fn vote(&self, history: &History) -> Value {

@@ -92,7 +92,7 @@ impl History {
         steps
     }
 
-    fn vote_in_new_term(&mut self, rng: &mut Rng, node: Option<u8>) -> Step {
+    pub fn vote_in_new_term(&mut self, rng: &mut Rng, node: Option<u8>) -> Step {
         self.current_term += pick(rng, &[1, 1, 2, 300]);
         self.vote = node;
         Step::Vote { term: self.current_term, node }

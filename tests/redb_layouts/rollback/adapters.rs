@@ -286,7 +286,7 @@ impl Program for OnOpenraft {
     }
 
     fn switch(&mut self, dir: &Path, start: Start, histories: &[History]) -> Switched {
-        let layout = layout_of_peer(self, histories, None);
+        let layout = layout_of_peer(|peers| self.files(peers), histories, None);
         self.tables.switch(dir, start, layout)
     }
 
@@ -357,7 +357,7 @@ impl Program for OnRaftRs {
     }
 
     fn switch(&mut self, dir: &Path, start: Start, histories: &[History]) -> Switched {
-        let layout = layout_of_peer(self, histories, None);
+        let layout = layout_of_peer(|peers| self.files(peers), histories, None);
         self.tables.switch(dir, start, layout)
     }
 

@@ -42,7 +42,9 @@ impl OwnRaft {
             Told::Nothing | Told::Layout => whole,
             Told::PlainLayout => whole.replace("some 2", "some").replace("some 3", "some"),
             Told::LayoutWithoutTail => design.layout_file(history, false),
-            Told::PrintedLayout => layout_of_peer(self, histories, Some(&whole)),
+            Told::PrintedLayout => {
+                layout_of_peer(|peers| self.files(peers), histories, Some(&whole))
+            }
         }
     }
 

@@ -63,7 +63,12 @@ fn convert(dir: &Path, flags: &[&str]) -> Option<bool> {
 }
 
 /// The layout that raftlog prints for another node of the program, which has purged its log.
-fn layout_of_peer(program: &impl Program, histories: &[History], given: Option<&str>) -> String {
+/// `files` makes the redb file of that program.
+pub fn layout_of_peer(
+    files: impl Fn(&[History]) -> Files,
+    histories: &[History],
+    given: Option<&str>,
+) -> String {
     let (dir, rng) = (tempfile::tempdir().unwrap(), &mut Rng::with_seed(1));
     let peer = |history: &History| {
         let mut peer = History::at_start(rng, history.group, (Start::Unpurged, history.first));
@@ -73,7 +78,7 @@ fn layout_of_peer(program: &impl Program, histories: &[History], given: Option<&
         peer
     };
     let peers: Vec<_> = histories.iter().map(peer).collect();
-    program.files(&peers).contents.write(&dir.path().join(SOURCE));
+    files(&peers).contents.write(&dir.path().join(SOURCE));
     let mut command = format!("inspect {SOURCE} --layout");
     if let Some(given) = given {
         fs::write(dir.path().join(LAYOUT), given).unwrap();
