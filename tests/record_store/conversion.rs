@@ -105,14 +105,7 @@ fn a_table_that_nobody_has_shown_needs_a_line_in_the_layout() {
 #[test]
 fn a_key_that_its_table_cannot_hold_stops_the_rollback() {
     let node = Node::converted("k7");
-    let options = raftlog_fastlog::Options::default().beside(node.path("node/state.redb"));
-    let old = node.path(REDB_FILE);
-    crate::support::lock::wait_for_starting_children();
-    let store =
-        raftlog_fastlog::RecordStore::on_disk_replacing(node.path(FASTLOG), old, "", &options);
-    let store = store.unwrap();
-    store.set("stable", "version", "one").unwrap();
-    store.close().unwrap();
+    node.set("stable", "version", "one");
     node.says("rollback node", REFUSED, &["version", "not a valid u64"]);
     node.assert_has_own_records(FASTLOG);
 }

@@ -60,6 +60,7 @@ impl Node {
     pub fn with_layout<T>(&self, layout: &str, work: impl FnOnce(&RecordStore) -> T) -> T {
         wait_for_starting_children();
         let options = Options { segment_bytes: Some(16 << 10), ..Options::default() };
+        let options = options.beside(self.path("node/state.redb"));
         let old = self.path(REDB_FILE);
         let store = RecordStore::on_disk_replacing(self.path(FASTLOG), old, layout, &options);
         let store = store.unwrap();

@@ -9,7 +9,8 @@
 //!    the FastLog of the original;
 //! 2. a redb file that is damaged, or has entries that the FastLog lacks;
 //! 3. a retirement that could lose the state machine or the newer vote (`new_file`);
-//! 4. a disk without room for the new files.
+//! 4. a disk without room for the new files;
+//! 5. an answer for the rollback that contradicts the FastLog.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,8 +24,9 @@ use crate::gate::{self, Gate};
 use crate::layout_file;
 use crate::migrate::{self, LossName, watched};
 use crate::model::change::Action;
-use crate::model::{IoError, LogState, Severity};
+use crate::model::{GroupId, IoError, LogState, Severity};
 use crate::rehearsal;
+use crate::store::embedded::{Answers, Obstacle};
 use crate::store::fastlog::FastLogStore;
 use crate::store::open::app_files::{
     AppFiles, OldFile, StateMachineIn, app_files_at, has_run, is_same_place, states_of,
@@ -33,7 +35,7 @@ use crate::store::redb::described::LogLayout;
 use crate::store::redb::described::own_records::{is_unchanged_source, state_with_own_records};
 use crate::store::redb::other_tables::{Progress, Whereabouts, whereabouts};
 use crate::store::target::Target;
-use crate::store::{Format, Store, StoreError, unused_name};
+use crate::store::{Format, Input, Recognised, Store, StoreError, unused_name};
 use crate::vfs::{Fs, parent_of};
 
 /// Why the redb file cannot be retired.
@@ -81,6 +83,41 @@ pub struct Retirement<'r> {
     other_tables: Option<Whereabouts>,
     /// What the operator must observe afterwards.
     conditions: Vec<String>,
+    /// The answers for the rollback that the FastLog lacks.
+    answers: Option<Answers>,
+    /// What a rollback will meet afterwards. `None` if the log is not an application's.
+    pub obstacles: Option<Vec<Obstacle>>,
+}
+
+/// What becomes of the state machine in the redb file. The fields are those of [`Retirement`].
+struct StateMove<'r> {
+    moved_to: Option<&'r Path>,
+    other_tables: Option<Whereabouts>,
+    conditions: Vec<String>,
+}
+
+impl<'r> StateMove<'r> {
+    fn plan(
+        gate: &Gate<'_>,
+        conversion: &'r Conversion,
+        old_log: &Path,
+        old: &OldFile<'_>,
+        files: &AppFiles,
+    ) -> Result<StateMove<'r>, Refusal> {
+        let state_machine = old.state_machine(files)?;
+        let moved_to = new_file(gate, conversion, old_log, old, &state_machine)?;
+        let other_tables = match (&state_machine, moved_to) {
+            (StateMachineIn::SplitFile(_) | StateMachineIn::OldFileOr(_), _)
+            | (StateMachineIn::Neither, None) => None,
+            (_, Some(_)) => Some(Whereabouts::SplitOff),
+            (_, None) => Some(Whereabouts::LeftBehind),
+        };
+        // The new file counts as the state machine only if that moves into it.
+        let state = if other_tables.is_some() { moved_to } else { None };
+        let mut conditions = vec![start_on_fastlog(old_log, state, gate.dry_run)];
+        conditions.extend(moved_to.and_then(|file| about_votes(old, file)));
+        Ok(StateMove { moved_to, other_tables, conditions })
+    }
 }
 
 impl<'r> Retirement<'r> {
@@ -117,49 +154,41 @@ impl<'r> Retirement<'r> {
 
         let layout = LogLayout::given_in(&gate.open.redb).or_else(|| stored_layout(&fastlog));
         let own_state = state_with_own_records(&fastlog);
-        if own_state.is_some() || conversion.request.own_records {
+        let state = if own_state.is_some() || conversion.request.own_records {
             check_own_records(fs, logs, &fastlog, own_state.as_ref(), &files, conversion)?;
-            check_space(fs, logs, &fastlog, None)?;
             let conditions = vec![start_on_fastlog(old_log, None, gate.dry_run)];
-            let moved_to = None;
-            let other_tables = None;
-            return Ok(Retirement {
-                logs,
-                fastlog,
-                files,
-                layout,
-                moved_to,
-                other_tables,
-                conditions,
-            });
-        }
-        let old = OldFile::open(gate.fs, old_log, &fastlog, layout.as_ref())?;
-        with_progress(Phase::Verifying, observer, |progress| old.check(progress))?;
-        if old.has_gained_entries()? {
-            return Err(two_histories(
-                logs,
-                &fastlog,
-                &files,
-                "has entries or a purge mark that are not in",
-            )
-            .into());
-        }
-
-        let state_machine = old.state_machine(&files)?;
-        let moved_to = new_file(gate, conversion, old_log, &old, &state_machine)?;
-        check_space(fs, logs, &fastlog, moved_to)?;
-        let other_tables = match (&state_machine, moved_to) {
-            (StateMachineIn::SplitFile(_) | StateMachineIn::OldFileOr(_), _)
-            | (StateMachineIn::Neither, None) => None,
-            (_, Some(_)) => Some(Whereabouts::SplitOff),
-            (_, None) => Some(Whereabouts::LeftBehind),
+            StateMove { moved_to: None, other_tables: None, conditions }
+        } else {
+            let old = OldFile::open(gate.fs, old_log, &fastlog, layout.as_ref())?;
+            with_progress(Phase::Verifying, observer, |progress| old.check(progress))?;
+            if old.has_gained_entries()? {
+                let relation = "has entries or a purge mark that are not in";
+                return Err(two_histories(logs, &fastlog, &files, relation).into());
+            }
+            StateMove::plan(gate, conversion, old_log, &old, &files)?
         };
-        // The new file counts as the state machine only if that moves into it.
-        let state = if other_tables.is_some() { moved_to } else { None };
-        let mut conditions = vec![start_on_fastlog(old_log, state, gate.dry_run)];
-        conditions.extend(moved_to.and_then(|file| about_votes(&old, file)));
-        drop(old);
-        Ok(Retirement { logs, fastlog, files, layout, moved_to, other_tables, conditions })
+        let StateMove { moved_to, other_tables, conditions } = state;
+        check_space(fs, logs, &fastlog, moved_to)?;
+
+        let description = &Recognised::of(&logs.fastlog, Format::FastLog);
+        let opened = Input { store: &fastlog, description, snapshots: None };
+        let answers = conversion.answers_new_to(&fastlog);
+        if answers.is_some() {
+            conversion.refuse_unusable_answers(gate, opened)?;
+        }
+        // The other checks of a rollback are about the files of the node, which this change replaces.
+        let obstacles = migrate::planned_obstacles(fs, opened, &conversion.request);
+        Ok(Retirement {
+            logs,
+            fastlog,
+            files,
+            layout,
+            moved_to,
+            other_tables,
+            conditions,
+            answers,
+            obstacles,
+        })
     }
 
     /// Carries out the change, or only checks it in a dry run.
@@ -204,7 +233,12 @@ impl<'r> Retirement<'r> {
         let old = OldFile::open(gate.fs, old_log, &self.fastlog, self.layout.as_ref())?;
         let state = if self.other_tables.is_some() { self.moved_to } else { None };
         let record = old.record(&self.files, state);
-        let amend = |group: &_, state: &mut _| old.amend(group, state, &record, self.other_tables);
+        let amend = |group: &GroupId, state: &mut LogState| {
+            old.amend(group, state, &record, self.other_tables);
+            if let Some(answers) = &self.answers {
+                answers.record_in(state);
+            }
+        };
         let copy = lease.scratch(gate.dry_run)?;
         let mut actions = amended_copy::write(gate.fs, fastlog, &copy, &amend, observer)?;
         if let Some(file) = self.moved_to {

@@ -51,6 +51,10 @@ pub(super) fn refuse_other_flags(request: &Request, source: Source<'_>) -> Resul
     if request.own_records && (request.to != Format::FastLog || has_wrong_source) {
         return refused("--own-records converts only from redb to FastLog", "omit --own-records");
     }
+    if request.rolls_back_by_export {
+        let what = "a log with own records has no `export_to`, and its rollback has no question";
+        return refused(what, "omit --rollback-by-export");
+    }
     let names_schema = request.to == Format::Redb && request.target_schema(false).is_some();
     if !request.redb_keys.is_empty() || names_schema {
         let what =

@@ -48,6 +48,7 @@ pub(super) fn resolve<'p>(
     }
     let is_split = matches!(other_tables, Some(OtherTables::To(_)));
     let second_file = match other_tables {
+        Some(file) if request.is_forecast => Some(file.peek(fs)?),
         Some(file) => Some(file.open(fs, targets.clock, observer)?),
         None => None,
     };
@@ -69,7 +70,7 @@ pub(super) fn resolve<'p>(
             lacks_term,
         });
     }
-    let forecast = rollback::forecast(fs, request, source, is_split)?;
+    let forecast = rollback::forecast(targets, request, source, is_split)?;
     let node = opened.app_files(fs);
     let unconfirmed = unconfirmed(fs, source, &options, &rollback, node.as_ref())?;
     let changes_format = request.to != source.store.format();
@@ -116,7 +117,7 @@ fn time_form(request: &Request, opened: Input<'_>) -> Option<TimeForm> {
 
 /// By default a redb target inherits the schema, tables, file format and file names of its *origin*:
 /// the redb file that the source is, or from which the source was converted.
-fn sink_options(
+pub(super) fn sink_options(
     request: &Request,
     store: &dyn Store,
     rollback: &Instructions,

@@ -37,6 +37,9 @@ pub struct FileSection {
     /// Whether the program is known to store no commit index.
     #[serde(default)]
     pub(super) no_commit: bool,
+    /// Whether the program is known to store no purge mark.
+    #[serde(default)]
+    pub(super) no_purge_mark: bool,
 }
 
 impl FileSection {
@@ -57,6 +60,7 @@ impl FileSection {
             empty_tables: BTreeMap::new(),
             incomplete,
             no_commit,
+            no_purge_mark: false,
         }
     }
 
@@ -156,6 +160,9 @@ impl FileSection {
         }
         if self.no_commit {
             lines.push("no_commit = true".to_owned());
+        }
+        if self.no_purge_mark {
+            lines.push("no_purge_mark = true".to_owned());
         }
         lines
     }

@@ -27,7 +27,8 @@
 //!
 //! `own_records` replaces steps 4 and 5 for an application that keeps writing all its own records.
 //!
-//! `field` and `key` are the two small languages of a layout. `parts` examines the bytes of a row that no
+//! `no_vote` applies the user's answer about "no vote", and `rival_terms` finds a second number that could be
+//! the term. `field` and `key` are the two small languages of a layout. `parts` examines the bytes of a row that no
 //! field describes.
 
 mod confirmed;
@@ -45,12 +46,14 @@ pub mod layout_text;
 mod log;
 mod marks;
 mod newest_vote;
+mod no_vote;
 mod optional;
 pub mod own_records;
 mod parts;
 mod reading;
 mod recorded;
 mod records;
+mod rival_terms;
 mod rollback;
 mod rows;
 mod salvage;
@@ -79,7 +82,7 @@ pub(super) use {
     write::Writer,
 };
 pub(in crate::formats) use {
-    field::Number,
+    field::{Field, Number},
     fit::kind_of_row,
     parts::{holds_number, with_number},
     rollback::{Adapted, Returning},

@@ -3,7 +3,7 @@
 
 use crate::codec::ValueCodec;
 use crate::formats::embedded::{
-    GroupLayout, Obstacle, Omission, Record, is_key_of_hashicorp, raft_rs,
+    GroupLayout, Obstacle, Omission, Question, Record, is_key_of_hashicorp, raft_rs,
 };
 use crate::formats::redb::described::{Part, RecordedLayout, holds_number, with_number};
 use crate::formats::redb::layout::Layout;
@@ -121,7 +121,12 @@ impl Rows<'_> {
             keys.words()
         );
         let answer = "add --other-tables-from, with a redb file that has the current state under the same keys";
-        self.found.stale.push(Obstacle::question(cause, answer).omitting(Omission::Snapshot));
+        let question = Question::new(
+            "Which file has the current state machine?",
+            ["--other-tables-from FILE"],
+        );
+        let obstacle = Obstacle::question(cause, answer).in_short(question);
+        self.found.stale.push(obstacle.omitting(Omission::Snapshot));
     }
 
     /// A layout has already updated each field that has a role.

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde_json::value::RawValue;
 
 use crate::formats::embedded::{Marks, Record, RustLibrary};
+use crate::formats::redb::described::own_records::has_own_records;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::derived::UNKNOWN_ROWS_MAX;
 use crate::formats::redb::other_tables::keys::{applied, names_applied, other_keys};
@@ -29,7 +30,8 @@ impl<'s> StateKeys<'s> {
     /// `None` unless the group with this `state` has such a key.
     pub fn of(state: &'s LogState) -> Option<StateKeys<'s>> {
         let mut keys = other_keys(state);
-        if keys.is_empty() {
+        // An application with own records keeps its keys up to date.
+        if keys.is_empty() || has_own_records(state) {
             return None;
         }
         let library = library_of(state)?;

@@ -6,13 +6,16 @@
 //! - `departure` shows a redb file as such a log, for the conversion.
 //! - `reading` derives the term, the vote and the other values from the keys, for every reader. It is
 //!   the only place that translates between that form and the stored one.
-//! - `rollback` copies the entries and the keys into a redb file, and interprets neither.
+//! - `rollback` copies the entries and the keys into a redb file, and interprets neither. `shape` finds
+//!   the tables of that file, and `keys` writes and compares their rows.
 //! - `rows` reads the keys of either form, so that the two can be compared.
 
 mod departure;
+mod keys;
 mod reading;
 mod rollback;
 mod rows;
+mod shape;
 
 use std::collections::BTreeMap;
 
@@ -26,9 +29,10 @@ use crate::formats::redb::types::TableTypes;
 use raftlog_model::{GroupId, LogState};
 
 pub use departure::{Departure, KEY_BYTES_MAX, is_unchanged_source};
+pub use keys::OwnKeys;
 pub use reading::{as_read, as_stored, cannot_read_vote};
 pub(in crate::formats) use reading::{layout_of_entries, note_about_unread_vote};
-pub use rollback::{OwnKeys, OwnRollback};
+pub use rollback::OwnRollback;
 pub use rows::as_keys_of;
 pub(crate) use rows::table_digests;
 

@@ -1,7 +1,7 @@
 //! Asks about the rows that a layout lists, and that a node which was never on redb lacks. A store writes such a
 //! row, for example its version, when it creates its file, and may refuse a file without it.
 
-use crate::formats::embedded::{Obstacle, Record as AdapterRecord};
+use crate::formats::embedded::{Obstacle, Question, Record as AdapterRecord};
 use crate::formats::redb::described::key::GROUP;
 use crate::formats::redb::described::layout::Record;
 use crate::formats::redb::described::rollback::Returning;
@@ -47,7 +47,10 @@ impl Returning {
             names.join(", ")
         );
         let answer = format!("add {} if the redb build starts without that", flags.join(" "));
-        Some(Obstacle::question(cause, &answer))
+        let question = format!("Does the redb build start without {}?", names.join(", "));
+        Some(
+            Obstacle::question(cause, &answer).in_short(Question::new(question, [flags.join(" ")])),
+        )
     }
 
     fn may_be_written_at_creation(&self, record: &Record, has_adapter: bool) -> bool {
