@@ -57,7 +57,9 @@ use xxhash_rust::xxh3::xxh3_128;
 /// Bytes of the header that are in use.
 pub const HEADER_BYTES: usize = 320;
 /// Size of a page of order 0.
-pub const PAGE_BYTES: u64 = 4096;
+pub const PAGE_BYTES: u64 = STORED_PAGE_BYTES as u64;
+/// The same, as the header stores it.
+pub const STORED_PAGE_BYTES: u32 = 4096;
 /// Largest order that redb allocates: 4 GiB.
 pub const ORDER_MAX: u8 = 20;
 /// Maximum number of data pages in a region, because the index of a page has 20 bits.
@@ -353,7 +355,7 @@ impl Header {
 
         let mut header = MAGIC.to_vec();
         put_at(&mut header, GOD_BYTE_AT, &[RECOVERY_REQUIRED]);
-        put_at(&mut header, PAGE_SIZE_AT, &PAGE_BYTES.to_le_bytes()[..size_of::<u32>()]);
+        put_at(&mut header, PAGE_SIZE_AT, &STORED_PAGE_BYTES.to_le_bytes());
         put_at(&mut header, REGION_HEADER_PAGES_AT, &geometry.region_header_pages.to_le_bytes());
         put_at(&mut header, REGION_MAX_PAGES_AT, &geometry.region_max_pages.to_le_bytes());
         put_at(&mut header, FULL_REGIONS_AT, &geometry.full_regions.to_le_bytes());

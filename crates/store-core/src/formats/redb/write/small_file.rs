@@ -10,7 +10,7 @@ use std::io;
 use crate::api::{RedbFormat, StoreError, io_error};
 use crate::formats::redb::format::{
     Child, END_BYTES, Geometry, Header, LEAF, LEAF_ENDS_AT, PAGE_BYTES, PageNumber, Root,
-    TableDefinition, TypeName, checksum,
+    STORED_PAGE_BYTES, TableDefinition, TypeName, checksum,
 };
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::table::KeyOrder;
@@ -127,7 +127,7 @@ struct DataPages {
 
 impl DataPages {
     fn add(&mut self, contents: &[u8], order: u8) -> PageNumber {
-        let size = (PAGE_BYTES as usize) << order;
+        let size = (STORED_PAGE_BYTES as usize) << order;
         let index = self.bytes.len().div_ceil(size);
         self.bytes.resize(index * size, 0);
         self.bytes.extend_from_slice(contents);
