@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::recorded::Release;
 use super::routes::{assert_rolled_back, decompressed, unpack_folder};
+use crate::docs::readme::{TO_FASTLOG, page};
 use crate::embedding::{Types, block_on};
 
 static NODES: LazyLock<Vec<u8>> = LazyLock::new(|| decompressed("stored-forms-0.7.0.tar.xz"));
@@ -108,7 +109,11 @@ fn the_packaged_scripts_move_a_node_to_fastlog_and_back() {
     let release = unpack("on-redb");
     let settings = "DATA=node LOG=node/raft.redb";
     release.shell(0, "mkdir first second");
-    release.shell(0, &format!("{settings} BACKUPS=first sh to-fastlog.sh"));
+    // That script cannot answer the question about the purge mark, so the upgrade step replaces it.
+    release.shell(12, &format!("{settings} BACKUPS=first sh to-fastlog.sh"));
+    assert!(!release.path("node/raft.redb.fastlog").exists());
+    fs::write(release.path("to-fastlog.sh"), page(TO_FASTLOG)).expect("written");
+    release.shell(0, &format!("{settings} BACKUPS=first ROLLBACK_BY_EXPORT=yes sh to-fastlog.sh"));
     release.run(0, "verify --strict node/raft.redb.fastlog");
     release.assert_reads_as("first/node.tar.gz", "redb");
     release.shell(0, &format!("{settings} BACKUPS=second sh to-redb.sh"));
@@ -121,7 +126,7 @@ fn a_packaged_script_finishes_a_run_that_ended_after_the_conversion() {
     let release = unpack("on-redb");
     release.shell(0, "mkdir backups");
     release.run(0, "backup node backups/node.tar.gz --copy-to backups/node.copy");
-    release.run(0, "migrate node/raft.redb --to fastlog --in-place --strict");
+    release.run(0, "migrate node/raft.redb --to fastlog --in-place --strict --rollback-by-export");
     release.shell(0, "DATA=node LOG=node/raft.redb BACKUPS=backups sh to-fastlog.sh");
     release.assert_reads_as("backups/node.tar.gz", "redb");
     assert!(!release.path("backups/node.copy").exists());
