@@ -128,15 +128,6 @@ fn answer_about_no_vote(node: &Node) -> Option<String> {
     forecast["result"]["rollback"]["questions"].to_string().contains(&answer).then_some(answer)
 }
 
-/// A conversion without a layout may split off nothing but the empty table of a record. If a layout then takes that
-/// table back, the forecast does not foresee that a rollback after a compaction misses a state machine.
-fn takes_answers(node: &Node) -> bool {
-    let design = design_of(node);
-    let is_needless_split =
-        design.machine == Machine::Elsewhere && node.path(super::STATE).exists();
-    has_layout(design) && !is_needless_split
-}
-
 /// Records the layout from the application's source, and what it stores for "no vote".
 fn answer_questions(node: &mut Node, rng: &mut Rng) {
     // Only a purged log has all records.
@@ -155,7 +146,7 @@ fn live(seed: u64) -> Option<(Life, Vec<String>)> {
     let start = Start::of(seed);
     let mut node = draw(rng, start)?;
     let mut life = if node.promises_rollback { Life::Right } else { Life::Asked };
-    if life == Life::Asked && seed % 2 == 1 && takes_answers(&node) {
+    if life == Life::Asked && seed % 2 == 1 && has_layout(design_of(&node)) {
         answer_questions(&mut node, rng);
         life = if node.promises_rollback { Life::Answered } else { Life::Asked };
     }

@@ -223,7 +223,20 @@ impl Join {
         // A layout may have taken such a table back for the log.
         let has_rows =
             |name: &String| self.file.table(name).is_some_and(|it| it.definition.rows > 0);
-        split_was_empty || has_contents && has_table || wanted.iter().any(has_rows)
+        let has_only_records = wanted.is_empty() && self.has_rows_without_log(state);
+        split_was_empty
+            || has_contents && has_table
+            || wanted.iter().any(has_rows)
+            || has_only_records
+    }
+
+    /// Whether the file has rows, but no table of entries. A split may have moved only keys that a later layout
+    /// has taken back for the log.
+    fn has_rows_without_log(&self, state: &LogState) -> bool {
+        let Some(description) = RecordedLayout::of(state) else { return false };
+        let tables = &self.file.tables;
+        tables.iter().any(|table| table.definition.rows > 0)
+            && !tables.iter().any(|table| description.is_log_table(table))
     }
 
     /// Whether the file has other tables instead of those that were split off from the log with this `state`.
