@@ -493,7 +493,7 @@ pub fn refusal(error: gate::Error, context: &Context) -> Box<Failure> {
 }
 
 fn for_consent(
-    Judged { change, forgone, converts_back, .. }: &Judged,
+    Judged { change, forgone, converts_back, has_own_records, .. }: &Judged,
     context: &Context,
 ) -> Box<Failure> {
     let node = words::path(&context.path);
@@ -556,6 +556,7 @@ fn for_consent(
     if loses_writes && let Some(format) = converts_back {
         let convert = match format {
             Format::Redb => context.on_path("rollback"),
+            _ if *has_own_records => context.on_path("migrate") + " --in-place --own-records",
             _ => format!("{} --to {format} --in-place", context.on_path("migrate")),
         };
         failure

@@ -273,7 +273,11 @@ fn a_rollback_does_not_replace_a_file_that_has_other_tables_or_cannot_be_read() 
     let shell = Case::with_two_servers();
     unpack("1-shared-file", &shell.dir);
     shell.run(0, "raftlog migrate n1/log.redb bare.redb --to redb --allow-loss other-tables");
-    shell.run(0, "cp -a n1 v && raftlog migrate bare.redb v/log.redb.fastlog --to fastlog");
+    shell.run(0, "cp -a n1 v");
+    shell.run(
+        0,
+        "raftlog migrate bare.redb v/log.redb.fastlog --to fastlog --allow-loss other-tables",
+    );
     shell.prints(12, rollback, "--other-tables-from");
     shell.run(0, "cmp n1/log.redb v/log.redb && : > v/log.redb");
     shell.prints(12, rollback, "cannot be read");

@@ -134,7 +134,7 @@ fn doubts_about_a_layout_are_in_plain_words() {
     let fields = "is the term: the 1st field (7) or the 3rd field (1)";
     case.says("verify 04-postcard-purged", 3, &[fields]);
     case.says("migrate one-term new", 12, &["term and vote are both 1, so their order is unknown"]);
-    case.says("migrate 03-bincode new", 0, &["has deleted old entries, it needs"]);
+    case.says("migrate 03-bincode new", 0, &["after a compaction, needs 1 answer"]);
 }
 
 #[test]

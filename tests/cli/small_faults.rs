@@ -67,19 +67,12 @@ fn a_wrapped_value_of_a_backup_continues_under_the_value() {
 }
 
 #[test]
-fn the_line_that_a_refused_rollback_offers_can_be_pasted_into_the_layout_file() {
+fn each_flag_that_a_refused_rollback_offers_is_accepted() {
     let case = Case::at("embedding/awkward-rollbacks");
-    let refusal = case.says("rollback unvoted", 12, &[]);
-    let offered = Vec::from_iter(refusal.split('`').filter(|part| part.starts_with("vote = ")));
-    assert_eq!(offered.len(), 2, "{refusal}");
-    let layout = case.stdout(0, "raftlog inspect unvoted --layout");
-    let old_line = layout.lines().find(|line| line.starts_with("vote = ")).unwrap();
-    for line in offered {
-        fs::write(case.path("pasted.layout"), layout.replace(old_line, line)).unwrap();
-        case.run(
-            0,
-            "rm -rf copy; cp -r unvoted copy; raftlog rollback copy --redb-layout pasted.layout",
-        );
+    let flags = ["--redb-key no-vote=null", "--redb-key no-vote=0"];
+    case.says("rollback unvoted", 12, &flags);
+    for flag in flags {
+        case.run(0, &format!("rm -rf copy; cp -r unvoted copy; raftlog rollback copy {flag}"));
     }
 }
 

@@ -126,7 +126,10 @@ fn a_rollback_is_not_reverted_once_the_redb_build_has_voted() {
     let node = Node::converted("k4");
     node.out("rollback node");
     node.write_redb(REDB_FILE, "stable", &[("hard_state", &LATER_VOTE_OF_K4)]);
-    node.says("revert node", REFUSED, &["--allow-loss entries,vote"]);
+    node.says("revert node", REFUSED, &["--allow-loss entries,vote", CONVERT]);
+    node.out(CONVERT);
+    let vote = node.with_store(|store| store.get("stable", "hard_state")).unwrap();
+    assert_eq!(*vote, LATER_VOTE_OF_K4);
 }
 
 #[test]

@@ -7,5 +7,6 @@ mod maintenance;
 mod node;
 mod operator;
 mod oracle;
+mod state_machines;
 mod stores;
 mod tables;

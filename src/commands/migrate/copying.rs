@@ -208,7 +208,12 @@ impl Copying<'_> {
         }
         if !usual.expected.is_empty() {
             usual.same_format = sink.redb_format;
-            usual.has_original = listed.unconfirmed.iter().all(|place| place.key.is_some());
+            // The rollback of own records lists no place, even on a node that was never on redb.
+            usual.has_original = if listed.unconfirmed.is_empty() {
+                !plan.is_unconfirmed
+            } else {
+                listed.unconfirmed.iter().all(|place| place.key.is_some())
+            };
         }
         let default_level = opened.store.default_durability();
         report(session, self.job, listed, usual, default_level, None, answer);

@@ -5,6 +5,8 @@
 # It creates the files that the example names, and exits with 0 if the example ends as it should.
 set -eu -o pipefail
 fixtures=$1 example=$2 expected=0
+# The help has no real key, because a reader could copy it.
+example=${example//purged=KEY/purged=last_purged}
 export HOME=$PWD TMPDIR=$PWD TAR_OPTIONS=--no-same-owner
 
 # Stand-ins for the other programs. None of them leaves this directory.

@@ -64,7 +64,7 @@ fn redb_2_continues_the_file_from_which_an_export_starts() {
         Err::<RedbLog<Json>, _>("the test needs only the file")
     };
     let builder = node.openraft_builder::<Json>(&Build::new(Import::Redb));
-    block_on(builder.export_to(node.redb(), |path| open(path))).unwrap_err();
+    block_on(builder.export_to(node.redb(), open)).unwrap_err();
 
     let table = redb2::TableDefinition::<&str, &[u8]>::new("meta");
     let mut database = redb2::Database::open(case.path("start.redb")).unwrap();

@@ -131,3 +131,11 @@ fn a_state_file_that_is_older_than_the_log_is_refused() {
         case.says(ROLLBACK, 12, &[key, "stale-state-machine"]);
     }
 }
+
+#[test]
+fn an_import_takes_no_long_unknown_key_into_the_log() {
+    let (_case, node) = on_redb((Library::OpenraftPostcard, "data", |_| vec![7; 100]));
+    let refused = node.run_on_fastlog(&Build::new(Import::Redb), &[]);
+    assert!(matches!(refused, Err(Error::Import { .. })), "{refused:?}");
+    node.run_on_fastlog(&with_state_file(Import::Redb), &[]).unwrap();
+}

@@ -1,8 +1,6 @@
 //! `to-fastlog.sh` settles the questions before it stops the node, and `to-redb.sh` keeps a way to revert.
 
 use super::*;
-use crate::keys::install_client;
-use crate::support::raftlog_path;
 
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/scripts");
 
@@ -45,12 +43,12 @@ fn the_script_stops_no_node_whose_rollback_has_an_open_question() {
 }
 
 #[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_script_passes_on_the_choice_of_own_records() {
-    let case = ordinary("k3");
-    let record = r#"if [ "$1" = migrate ]; then echo "$*" > migrate; exit 12; fi"#;
-    install_client(&case.dir, "raftlog", &format!(r#"{record}; exec '{}' "$@""#, raftlog_path()));
-    case.run(REFUSED, &to_fastlog("PATH=$PWD/bin:$PATH OWN_RECORDS=yes"));
-    assert!(fs::read_to_string(case.path("migrate")).unwrap().contains(" --own-records"));
+    let case = ordinary("k4");
+    case.run(0, &to_fastlog("OWN_RECORDS=yes"));
+    case.says("inspect n -v", 0, &["format version 4"]);
+    assert!(is_ready(&case, 0));
 }
 
 #[test]

@@ -92,9 +92,12 @@ impl<'s> Source<'s> {
         Ok(LogView::new(self.store.as_ref(), state_with_keys)?)
     }
 
-    /// Whether the file has another table, or a key that the application must go on writing.
+    /// Whether the file has another table, or a key that the application may have to go on writing.
     pub(super) fn has_state_machine(&self) -> bool {
-        let has_state_keys = |group: &OldGroup| StateKeys::of(group.source_state()).is_some();
+        let has_state_keys = |group: &OldGroup| {
+            let state = group.source_state();
+            StateKeys::of(state).is_some() || other_tables::has_long_unknown_key(state)
+        };
         !self.store.other_contents().is_empty() || self.groups.values().any(has_state_keys)
     }
 

@@ -13,6 +13,7 @@ use crate::model::change::Losses;
 use crate::node::logs::NodeLogs;
 use crate::store::open::kept_log;
 use crate::store::redb::described::ConfirmedLayout;
+use crate::store::redb::described::own_records::state_with_own_records;
 use crate::store::{Level, OpenStore, Owner, StoreError};
 use crate::verify::{Answer, Report};
 use crate::vfs::{Fs, parent_of};
@@ -94,6 +95,9 @@ impl Gate<'_> {
             return Ok(judged.conclude(server));
         }
         let after = in_preview.read(&path, Level::Full, observer)?;
+        judged.has_own_records = after
+            .furthest()
+            .is_some_and(|log| state_with_own_records(log.opened.store.as_ref()).is_some());
         judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
         if let Some(log) = before.furthest()
             && let Some(new_log) = after.furthest()
@@ -196,6 +200,7 @@ impl Judged {
             change: change.clone(),
             forgone: Forgone::default(),
             converts_back: None,
+            has_own_records: false,
             is_cure: false,
             has_errors: false,
             foreseen: Vec::new(),

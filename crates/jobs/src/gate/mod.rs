@@ -101,6 +101,8 @@ pub struct Judged {
     pub forgone: Forgone,
     /// If it undoes a conversion: the format to which the log can be converted back without a loss.
     pub converts_back: Option<Format>,
+    /// Whether the log that it installs has the application's own records.
+    pub has_own_records: bool,
     /// Whether the server is known to start afterwards with all its data.
     pub(crate) is_cure: bool,
     /// Whether the node has errors afterwards.

@@ -276,6 +276,9 @@ impl Sharing {
             Sharing::OwnKeys { keys, path, .. } => {
                 plan.space_needed_bytes =
                     plan.space_needed_bytes.saturating_add(keys.space_needed_bytes());
+                if let Some(group) = plan.groups.first_mut() {
+                    group.state_keys = keys.count();
+                }
                 let Some(path) = path else { return };
                 (
                     format!(

@@ -3,26 +3,25 @@
 //! Both directions copy every row, so neither needs the planner of `rollback.rs`, and neither has a
 //! question about a record. Each presents its source through a view, and then takes the usual steps.
 
-use std::path::{Path, PathBuf};
+mod state_file;
+
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::event::{Observer, Phase};
-use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::{SecondFile, Sharing, refuse_same_place, watched};
 use crate::migrate::{
     Error, LossName, Options, Outcome, Request, Source, Task, convert, outcome_of,
 };
-use crate::model::{GroupId, LogState};
-use crate::store::embedded::{Instructions, StoreKind};
-use crate::store::open::app_files::{kind_of_store, why_outdated};
-use crate::store::redb::described::LogLayout;
+use crate::model::GroupId;
+use crate::store::embedded::Instructions;
 use crate::store::redb::described::own_records::{Departure, OwnRollback, state_with_own_records};
-use crate::store::redb::other_tables::{Split, StateFile, Whereabouts, whereabouts};
-use crate::store::redb::tables_of_file;
+use crate::store::redb::other_tables::Split;
 use crate::store::target::Target;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Input, RedbFormat, StoreError};
-use crate::vfs::{Fs, parent_of};
+use crate::store::{Format, RedbFormat, StoreError};
+
+use state_file::{loss_with_file, loss_without_file};
+pub(super) use state_file::{obstacle_after_compaction, unrecorded_state};
 
 /// What to do with a FastLog that was converted without own records.
 pub(crate) const CONVERT_AGAIN: &str = "return to redb with `raftlog revert`, or with `raftlog rollback` \
@@ -148,7 +147,9 @@ pub(super) fn roll_back(
         ..task
     };
     let sharing = Sharing::OwnKeys { keys, fs, path: joined.map(|(path, _)| path) };
-    convert(task, target, Some(&sharing), observer)
+    let mut outcome = convert(task, target, Some(&sharing), observer)?;
+    outcome.migration.plan.is_unconfirmed = rollback.is_unconfirmed();
+    Ok(outcome)
 }
 
 fn wrong_direction(path: PathBuf) -> Error {
@@ -161,85 +162,4 @@ fn wrong_direction(path: PathBuf) -> Error {
                 .to_owned(),
     }
     .into()
-}
-
-/// What is lost if the rollback takes the other tables from `file`.
-fn loss_with_file(
-    fs: &dyn Fs,
-    state: &LogState,
-    path: &Path,
-    file: &StateFile,
-) -> Option<ExplainedLoss> {
-    let shown = path.display();
-    if file.lacks_tables_split_from(state) {
-        let reason = format!(
-            "{shown} has none of the tables that were moved out of the log's file, so it is not the \
-             state machine that the redb build expects"
-        );
-        return Some(ExplainedLoss::once(LossName::StateMachine, reason));
-    }
-    let why = why_outdated(fs, path, &[(GroupId::Unnamed, state.clone())])?;
-    Some(ExplainedLoss::once(LossName::StaleStateMachine, format!("{shown} {why}")))
-}
-
-/// What is lost if the rollback writes only the rows of the log.
-fn loss_without_file(
-    fs: &dyn Fs,
-    source: Source<'_>,
-    state: &LogState,
-    rollback: &OwnRollback<'_>,
-) -> Option<ExplainedLoss> {
-    let reason = match whereabouts(state) {
-        Some(Whereabouts::SplitOff) => "the state machine was moved to a separate file, and the \
-            application would start without it"
-            .to_owned(),
-        Some(_) => return None,
-        None => {
-            let table = rollback.absent_tables().first()?;
-            // A log that has all its entries can rebuild the state machine.
-            let is_compacted = state.bounds.is_some_and(|bounds| bounds.first().0 > 1);
-            if !is_compacted && files_with_absent_tables(fs, source, rollback).is_empty() {
-                return None;
-            }
-            format!(
-                "the other nodes have rows in the table {table:?}, and this log has none, so the \
-                 application may keep that table in a separate file"
-            )
-        }
-    };
-    Some(ExplainedLoss::once(LossName::StateMachine, reason))
-}
-
-/// For a node that has never had a redb log: the file beside it that has the tables which the layout lists
-/// for that log's file. No conversion has recorded it.
-pub(super) fn state_of_new_node(
-    fs: &dyn Fs,
-    request: &Request,
-    opened: Input<'_>,
-) -> Option<PathBuf> {
-    let source = Source::of(opened);
-    if whereabouts(&state_with_own_records(source.store)?).is_some() {
-        return None;
-    }
-    let instructions =
-        Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
-    let rollback = plan_rollback(source, &instructions, None).ok()??;
-    let [file] = <[PathBuf; 1]>::try_from(files_with_absent_tables(fs, source, &rollback)).ok()?;
-    // Beside the log of another shard, the file may be that shard's.
-    (Placeholder::all_in(fs, parent_of(&file)).len() <= 1).then_some(file)
-}
-
-fn files_with_absent_tables(
-    fs: &dyn Fs,
-    source: Source<'_>,
-    rollback: &OwnRollback<'_>,
-) -> Vec<PathBuf> {
-    let absent = rollback.absent_tables();
-    if absent.is_empty() {
-        return Vec::new();
-    }
-    let mut files = fs.list(parent_of(source.path)).unwrap_or_default();
-    files.retain(|file| kind_of_store(fs, file) == Some(StoreKind::Redb));
-    files.retain(|file| tables_of_file(fs, file).iter().any(|table| absent.contains(table)));
-    files
 }

@@ -282,13 +282,17 @@ impl Request {
             advise(opened, &mut outcome.findings);
         }
         let mut outcome = migrated?;
-        outcome.migration.plan.is_unconfirmed = !unconfirmed.is_empty();
+        outcome.migration.plan.is_unconfirmed |= !unconfirmed.is_empty();
         let left_out = self.left_out(targets.fs.as_ref(), opened);
         let left_out_logs = left_out.as_ref().map_or(0, |left_out| left_out.count);
         outcome.migration.plan.notes.extend(self.notes(opened, left_out));
         outcome.migration.plan.notes.extend(note_about_later_fastlog(targets.fs, opened));
-        // Such a rollback only copies, and the conversion has refused what it could not copy.
-        let is_free_of_obstacles = self.own_records && opened.store.format() == Format::Redb;
+        // Such a rollback only copies, and the conversion has refused what it could not copy. It may miss
+        // tables that were left behind.
+        let is_whole =
+            outcome.migration.plan.losses.iter().all(|it| it.name != LossName::OtherTables);
+        let is_free_of_obstacles =
+            self.own_records && opened.store.format() == Format::Redb && is_whole;
         let rollback_obstacles =
             forecast.map(|forecast| forecast.obstacles).or(is_free_of_obstacles.then(Vec::new));
         // A copy leaves the node as it is, so the node can still start.

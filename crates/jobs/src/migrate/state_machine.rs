@@ -104,7 +104,7 @@ fn why_keys_are_outdated(state: &LogState, purged: LogIndex) -> Option<String> {
     ))
 }
 
-fn why_missing(state: &LogState) -> Option<String> {
+pub(super) fn why_missing(state: &LogState) -> Option<String> {
     let whereabouts = whereabouts(state);
     if whereabouts == Some(Whereabouts::SplitOff) {
         let reason = "the state machine was moved to a separate file, and the application would \

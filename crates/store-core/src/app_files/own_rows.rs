@@ -72,8 +72,8 @@ impl OwnRows<'_> {
         [self, other].iter().any(|rows| state_with_own_records(rows.log).is_some())
     }
 
-    /// Whether any row but an entry differs, the records of the log included. Damage to these rows is no
-    /// difference.
+    /// Whether `other` may lack a row that is not an entry, the records of the log included. The rows of a
+    /// state file that is damaged or missing are lost already, so only the keys of its log count.
     ///
     /// # Errors
     /// `Io`, and `Stopped` if `progress` breaks.
@@ -82,10 +82,25 @@ impl OwnRows<'_> {
         other: &OwnRows<'_>,
         progress: &mut Progress<'_>,
     ) -> Result<bool, StoreError> {
-        let own = table_digests(self.log, self.open()?.as_ref(), progress);
-        let Some(own) = if_readable(own)? else { return Ok(false) };
-        let others = table_digests(other.log, other.open()?.as_ref(), progress);
-        Ok(if_readable(others)?.is_none_or(|others| others != own))
+        let Some(own) = self.readable_digests(progress)? else { return Ok(true) };
+        let Some(others) = other.readable_digests(progress)? else { return Ok(true) };
+        Ok(own.iter().any(|(table, digest)| others.get(table).unwrap_or(&0) != digest))
+    }
+
+    /// See [`table_digests`]. `None` if the records of the log cannot be read.
+    fn readable_digests(
+        &self,
+        progress: &mut Progress<'_>,
+    ) -> Result<Option<BTreeMap<String, u128>>, StoreError> {
+        if let Some(file) = self.open()?
+            && let Some(digests) = if_readable(table_digests(self.log, Some(&file), progress))?
+        {
+            return Ok(digests);
+        }
+        if self.log.format() == Format::Redb {
+            return Ok(None);
+        }
+        table_digests(self.log, None, progress)
     }
 
     fn open(&self) -> Result<Option<RedbFile>, StoreError> {

@@ -268,7 +268,8 @@ pub(super) fn codec_of(group: &LogState) -> ValueCodec {
 
 /// The entry before the first one, if the application had deleted entries without recording that.
 fn purged_without_mark(group: &LogState) -> Option<LogIndex> {
-    if !RedbNote::read(&group.note).was_purged_without_mark(group) {
+    let note = RedbNote::read(&group.note);
+    if note.own_records.is_none() && !note.was_purged_without_mark(group) {
         return None;
     }
     // A new cluster on raft-rs has no entry 1.

@@ -1,4 +1,5 @@
 //! Nobody may read a stale vote, so the store and the engine's other calls refuse each other's logs.
+#![expect(clippy::disallowed_methods, reason = "the tests compare the files of a real directory")]
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

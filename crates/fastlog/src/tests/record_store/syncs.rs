@@ -93,7 +93,8 @@ fn a_key_is_as_durable_as_a_vote_of_the_engine() {
 
 #[test]
 fn every_durable_write_includes_the_earlier_unsynced_keys() {
-    let writes: [fn(&RecordStore) -> Result<(), RecordError>; 5] = [
+    type Write = fn(&RecordStore) -> Result<(), RecordError>;
+    let writes: [Write; 5] = [
         |store| store.store_rows([row(2, 1)]),
         |store| store.delete_rows(..),
         |store| store.set("other", "vote", "2"),

@@ -89,6 +89,7 @@ fn only_the_result_of_a_transaction_must_be_free_of_holes() {
 }
 
 #[test]
+#[expect(clippy::single_range_in_vec_init, reason = "each range is one deletion")]
 fn an_emptied_log_accepts_any_index() {
     let deletions: [&[_]; 4] =
         [&[0..=u64::MAX], &[11..=20], &[0..=15, 16..=99], &[16..=99, 0..=15]];

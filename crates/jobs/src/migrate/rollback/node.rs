@@ -26,7 +26,7 @@ pub(crate) fn recorded_state(fs: &dyn Fs, request: &Request, source: Input<'_>) 
     if request.to != Format::Redb || wants_only_log {
         return None;
     }
-    if let Some(file) = own_records::state_of_new_node(fs, request, source) {
+    if let Some(file) = own_records::unrecorded_state(fs, request, source) {
         return Some(file);
     }
     let state = source.app_files(fs)?.state?;

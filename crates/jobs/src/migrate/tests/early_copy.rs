@@ -34,6 +34,7 @@ fn is_confirmed(offered: &[u64]) -> bool {
         destined: None,
         loss_in_node: None,
         forecast: None,
+        is_forecast: false,
     };
     let replace_partial = false;
     let target =

@@ -75,7 +75,7 @@ impl Check<'_> {
         report.add(manifest_findings);
         if request.with_rollback && location.is_real_disk() {
             let targets = RealTargets { fs: self.fs, clock: self.clock };
-            let is_damaged = report.findings.codes_in_error().any(|code| code.corrupts_log());
+            let is_damaged = report.findings.errors() > 0;
             report.is_rollback_ready =
                 is_rollback_ready(&targets, source).map(|is_ready| is_ready && !is_damaged);
         }

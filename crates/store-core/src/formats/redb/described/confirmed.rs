@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::{Format, OpenOptions, RedbSchema, Store, StoreError};
 use crate::formats::embedded::{Instructions, NamedKey, Rollback};
 use crate::formats::redb::RedbStore;
-use crate::formats::redb::described::layout::LogLayout;
+use crate::formats::redb::described::layout::{LogLayout, Role};
 use crate::formats::redb::described::optional::confirms;
 use crate::formats::redb::described::own_records::{
     cannot_read_vote, has_own_records, layout_of_entries,
@@ -34,10 +34,10 @@ pub struct ConfirmedLayout {
     /// that FastLog only if it is read in the same way, even if raftlog could decode it.
     #[serde(default)]
     pub is_binding: bool,
-    /// Whether it is from a log with own records whose vote raftlog could not read. The rollback has
-    /// copied those keys, so the redb log needs no more attention than that log did.
+    /// Whether it is from a log with own records. The rollback has copied its keys, so a vote that the
+    /// layout does not show needs no more attention than it did in that log.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    omits_vote: bool,
+    is_of_own_records: bool,
     /// Whether the user or the application has given it. Releases up to 0.10.0 did not record that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_given: bool,
@@ -80,7 +80,7 @@ impl ConfirmedLayout {
         let confirmed = ConfirmedLayout {
             layout: serde_json::to_string(&layout).ok()?,
             is_binding: is_fastlog && RecordedLayout::of(&state).is_some(),
-            omits_vote: false,
+            is_of_own_records: false,
             is_given,
         };
         confirmed.with_answers(&answers)
@@ -106,7 +106,7 @@ impl ConfirmedLayout {
             return true;
         }
         // It would hide the search's guess about the vote, which the user can confirm.
-        if self.omits_vote {
+        if self.is_of_own_records && !self.has_vote() {
             return false;
         }
         let layout = self.clone().not_binding();
@@ -121,10 +121,13 @@ impl ConfirmedLayout {
 
     /// The reader of such a log has already combined its layouts, and has removed their guesses.
     fn of_own_records(store: &dyn Store, state: LogState) -> Option<ConfirmedLayout> {
-        let omits_vote = cannot_read_vote(&state);
-        let is_given = !omits_vote && RecordedLayout::of(&state)?.is_confirmed;
+        let is_given = !cannot_read_vote(&state) && RecordedLayout::of(&state)?.is_confirmed;
         let layout = serde_json::to_string(&layout_of_entries(store, state)?).ok()?;
-        Some(ConfirmedLayout { layout, is_binding: true, omits_vote, is_given })
+        Some(ConfirmedLayout { layout, is_binding: true, is_of_own_records: true, is_given })
+    }
+
+    fn has_vote(&self) -> bool {
+        serde_json::from_str(&self.layout).is_ok_and(|layout: LogLayout| layout.has(Role::Vote))
     }
 
     /// The first binding layout, or else the first of all.
@@ -152,7 +155,7 @@ impl ConfirmedLayout {
                 corrects: false,
                 is_optional: !confirmed.is_binding,
                 is_recorded: true,
-                omits_vote: confirmed.omits_vote,
+                is_of_own_records: confirmed.is_of_own_records,
                 types: None,
             };
             options.redb.layout = RedbSchema::from(given).layout;
@@ -183,7 +186,9 @@ pub fn without_recorded_layout(
     let plain = given.without_schema();
     let Some(described) = open_without_doubts(given)? else { return Ok(Some(plain)) };
     let binding = Given::in_schema(given).filter(|given| !given.is_optional);
-    if binding.is_some_and(|it| it.omits_vote || described.unread().places_of_vote.is_empty()) {
+    if binding
+        .is_some_and(|it| it.is_of_own_records || described.unread().places_of_vote.is_empty())
+    {
         return Ok(None);
     }
     let Some(found) = open_without_doubts(&plain)? else { return Ok(None) };

@@ -346,7 +346,7 @@ impl LogLayout {
             corrects: true,
             is_optional: false,
             is_recorded: false,
-            omits_vote: false,
+            is_of_own_records: false,
             types: None,
         }
         .into()

@@ -191,7 +191,8 @@ impl DescribedLog {
             findings.push(warning(Code::UNDECODABLE, words));
         }
         if findings.iter().all(|finding| finding.code != Code::MISSING_TERM) {
-            let severity = if self.reading.omits_vote { Severity::Info } else { Severity::Warning };
+            let severity =
+                if self.reading.is_of_own_records { Severity::Info } else { Severity::Warning };
             findings.extend(unread_vote(&self.unread()).map(|it| it.as_severity(severity)));
         }
         findings

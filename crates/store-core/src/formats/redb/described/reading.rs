@@ -21,8 +21,8 @@ pub struct Given {
     pub is_optional: bool,
     /// Whether it is a [`ConfirmedLayout`](super::ConfirmedLayout).
     pub is_recorded: bool,
-    /// See [`ConfirmedLayout::omits_vote`](super::ConfirmedLayout).
-    pub omits_vote: bool,
+    /// See [`ConfirmedLayout::is_of_own_records`](super::ConfirmedLayout).
+    pub is_of_own_records: bool,
     /// The tables that go with the log, if a converted log records them.
     pub types: Option<BTreeMap<String, TableTypes>>,
 }
@@ -95,8 +95,8 @@ pub struct Reading {
     pub guessed_fields: Vec<Doubt>,
     /// Whether the user has given the layout.
     pub is_given: bool,
-    /// See [`Given::omits_vote`].
-    pub omits_vote: bool,
+    /// See [`Given::is_of_own_records`].
+    pub is_of_own_records: bool,
     /// See [`Given::types`].
     pub types: Option<BTreeMap<String, TableTypes>>,
 }
@@ -114,7 +114,7 @@ impl Reading {
     }
 
     pub fn in_schema(schema: &RedbSchema) -> Option<Reading> {
-        let Given { layout, types, corrects, omits_vote, .. } = Given::in_schema(schema)?;
+        let Given { layout, types, corrects, is_of_own_records, .. } = Given::in_schema(schema)?;
         Some(Reading {
             layout,
             types,
@@ -122,7 +122,7 @@ impl Reading {
             look_alikes: Vec::new(),
             guessed_fields: Vec::new(),
             is_given: corrects,
-            omits_vote,
+            is_of_own_records,
         })
     }
 
@@ -136,7 +136,7 @@ impl Reading {
             look_alikes,
             guessed_fields: Vec::new(),
             is_given: false,
-            omits_vote: false,
+            is_of_own_records: false,
         }
     }
 

@@ -290,7 +290,7 @@ impl RecordedLayout {
             corrects: self.is_corrected,
             is_optional: false,
             is_recorded: false,
-            omits_vote: false,
+            is_of_own_records: false,
             types: Some(self.types.clone()),
         }
         .into()

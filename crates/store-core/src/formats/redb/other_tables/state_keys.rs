@@ -100,6 +100,16 @@ impl<'s> StateKeys<'s> {
     }
 }
 
+/// Whether the group with this `state` has a key beside its records that is too long for a setting, and has
+/// no name of an id or a version. It may be a state machine in an encoding that raftlog cannot read.
+pub fn has_long_unknown_key(state: &LogState) -> bool {
+    const SETTING_BYTES_MAX: usize = 64;
+    other_keys(state).into_iter().any(|key| {
+        value_of(state, key).len() > SETTING_BYTES_MAX
+            && !parts_of_key(key).any(|name| name.names_identity())
+    })
+}
+
 /// The last index that was purged when the group with this `state` was in redb, or 0.
 pub fn purged_on_redb(state: &LogState) -> LogIndex {
     let first = RedbNote::read(&state.note).left_with.map_or(0, |(first, _)| first);

@@ -79,7 +79,7 @@ pub fn examine(
         look_alikes,
         guessed_fields,
         is_given: false,
-        omits_vote: false,
+        is_of_own_records: false,
         types: None,
     };
     let outliers = inferred.outliers;

@@ -32,7 +32,7 @@ pub use departure::{Departure, KEY_BYTES_MAX, is_unchanged_source};
 pub use keys::OwnKeys;
 pub use reading::{as_read, as_stored, cannot_read_vote};
 pub(in crate::formats) use reading::{layout_of_entries, note_about_unread_vote};
-pub use rollback::OwnRollback;
+pub use rollback::{Neighbour, OwnRollback};
 pub use rows::as_keys_of;
 pub(crate) use rows::table_digests;
 

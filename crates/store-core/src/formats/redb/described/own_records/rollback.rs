@@ -5,7 +5,7 @@
 //!
 //! A table in the file of the state machine is copied whole, unless the log has rows for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
@@ -22,11 +22,12 @@ use crate::formats::redb::described::layout::{Log, LogLayout};
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::described::{VALUE_CHARS_MAX, shortened};
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::{KeptTables, Progress, StateFile};
+use crate::formats::redb::other_tables::{KeptTables, Progress, RedbFile, StateFile};
 use crate::formats::redb::schemas;
 use crate::formats::redb::types::TableTypes;
 use raftlog_fastlog::format::split_own_key;
 use raftlog_model::{EntryKind, GroupId, IndexRange, LogState, Term};
+use raftlog_vfs::Fs;
 
 const CORRECT_APPLICATION: &str = "let the FastLog build remove or correct that row. If the types in the \
     layout are wrong, pass a corrected layout to --redb-layout";
@@ -41,8 +42,23 @@ pub struct OwnRollback<'s> {
     /// The tables that are written row by row.
     tables: BTreeMap<String, (TableTypes, Rows)>,
     state_file: Option<Arc<StateFile>>,
-    /// The tables that have rows in the layout's redb file, but none in this log.
-    absent_tables: Vec<String>,
+    /// The tables of the application's redb file that have neither entries nor a known record.
+    other_tables: BTreeSet<String>,
+    /// See [`OwnRollback::absent_table`].
+    absent_table: Option<String>,
+    /// Whether only a layout has shown the tables.
+    is_unconfirmed: bool,
+}
+
+/// What a redb file in the node is to the rollback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Neighbour {
+    /// It has no row that belongs into the rollback's target.
+    Unrelated,
+    /// All its rows belong to tables that the redb build has in the file of its log.
+    StateFile,
+    /// It has such rows, but also tables that the log's file has never shown.
+    Doubtful,
 }
 
 impl<'s> OwnRollback<'s> {
@@ -75,6 +91,11 @@ impl<'s> OwnRollback<'s> {
         let format =
             state_file.as_ref().map(|file| file.format()).or(format).unwrap_or(shape.format);
         let Shape { log, format, mut tables } = shape.in_format(format)?;
+        let description = RecordedLayout::of(state).map(|description| description.layout);
+        let is_of_log = |name: &str| {
+            name == log.table || layouts.iter().chain(&description).any(|it| it.has_table(name))
+        };
+        let other_tables = tables.keys().filter(|name| !is_of_log(name)).cloned().collect();
         for table in state_file.iter().flat_map(|file| &file.tables) {
             if !table.definition.is_multimap {
                 tables.entry(table.name.clone()).or_insert_with(|| TableTypes::of(table));
@@ -90,7 +111,11 @@ impl<'s> OwnRollback<'s> {
             format,
             tables: tables.into_iter().map(|(name, types)| (name, (types, Rows::new()))).collect(),
             state_file,
-            absent_tables: Vec::new(),
+            other_tables,
+            absent_table: None,
+            is_unconfirmed: RedbNote::read(&state.note)
+                .own_records
+                .is_none_or(|it| it.tables.is_empty()),
         };
         for (name, value) in &stored_keys(state) {
             if let Some((table, key)) = split_own_key(name) {
@@ -101,7 +126,7 @@ impl<'s> OwnRollback<'s> {
         let filled = layouts.first().and_then(|layout| layout.file.as_ref());
         let filled = filled.map(|file| file.other_table_names()).unwrap_or_default();
         if !filled.iter().any(|name| rollback.has_keys_in(name)) {
-            rollback.absent_tables = filled;
+            rollback.absent_table = filled.into_iter().next();
         }
         rollback.leave_tables_to_state_file()?;
         Ok(rollback)
@@ -180,10 +205,39 @@ impl<'s> OwnRollback<'s> {
         Ok(())
     }
 
-    /// The tables that have rows in the redb file of the layout, if this log has a row of none of them.
-    /// The application may keep them in a file of their own.
-    pub fn absent_tables(&self) -> &[String] {
-        &self.absent_tables
+    /// One of the other tables that have rows in the redb file of the layout, if this log has a row of none
+    /// of them. The application may keep them in a file of their own.
+    pub fn absent_table(&self) -> Option<&str> {
+        self.absent_table.as_deref()
+    }
+
+    /// What the redb file at `path` is to this rollback. It takes no lock.
+    pub fn role_of(&self, fs: &dyn Fs, path: &Path) -> Neighbour {
+        let Ok(file) = RedbFile::open(fs, path) else { return Neighbour::Unrelated };
+        let with_rows = file.tables.iter().filter(|table| table.definition.rows > 0);
+        let (shared, own): (Vec<&String>, Vec<&String>) =
+            with_rows.map(|table| &table.name).partition(|name| self.other_tables.contains(*name));
+        let is_log = own.contains(&&self.entries.layout.log.table);
+        if shared.is_empty() || is_log {
+            Neighbour::Unrelated
+        } else if own.is_empty() {
+            Neighbour::StateFile
+        } else if shared.iter().all(|name| self.has_keys_in(name)) {
+            // Two files of the redb build may each have a table such as `meta`.
+            Neighbour::Unrelated
+        } else {
+            Neighbour::Doubtful
+        }
+    }
+
+    /// Whether the application's redb file has tables that a file of the state machine could have now.
+    pub fn has_other_tables(&self) -> bool {
+        !self.other_tables.is_empty()
+    }
+
+    /// Whether the node has never had a redb file, so that the application may not accept the result.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.is_unconfirmed
     }
 
     /// How the target is written, and opened again.

@@ -152,8 +152,8 @@ pub fn as_keys_of(
 }
 
 /// A digest of each table that has other rows than entries. It is the same whether the rows are in a redb
-/// `log`, in the keys of a `log` with own records, or in the `state_file` beside that. `None` for any
-/// other log.
+/// `log`, in the keys of a `log` with own records, or in the `state_file` beside that. That of an empty
+/// table is 0. `None` for any other log.
 pub fn table_digests(
     log: &dyn Store,
     state_file: Option<&RedbFile>,
@@ -161,6 +161,8 @@ pub fn table_digests(
 ) -> Result<Option<BTreeMap<String, u128>>, StoreError> {
     let mut digests = Digests::default();
     if let Some(state) = state_with_own_records(log) {
+        let old_tables = RedbNote::read(&state.note).own_records.unwrap_or_default().tables;
+        digests.0.extend(old_tables.into_keys().map(|table| (table, 0)));
         for (name, value) in &stored_keys(&state) {
             if let Some((table, key)) = split_own_key(name) {
                 digests.add_row(&table, key, &value.bytes);
@@ -172,7 +174,11 @@ pub fn table_digests(
     let Some(file) = state_file else { return Ok(Some(digests.0)) };
     let redb_log = RedbStore::behind(log);
     let tables = redb_log.map_or(Vec::from_iter(&file.tables), RedbStore::tables_beside_entries);
-    for table in tables.into_iter().filter(|table| table.definition.rows > 0) {
+    for table in tables {
+        digests.0.entry(table.name.clone()).or_default();
+        if table.definition.rows == 0 {
+            continue;
+        }
         if table.definition.is_multimap {
             digests.0.insert(table.name.clone(), file.digest(table, progress)?);
             continue;

@@ -1,0 +1,161 @@
+//! Finds the state machine that the rollback of a log with own records needs, or says what is lost.
+//!
+//! Only a conversion with `--other-tables-to` records that file. On any other node, the FastLog build may
+//! still keep tables of the log's redb file in a file of their own, so the node's redb files are examined.
+
+use std::path::{Path, PathBuf};
+
+use super::plan_rollback;
+use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::state_machine::why_missing;
+use crate::migrate::{LossName, Request, Source};
+use crate::model::{GroupId, LogState};
+use crate::store::Input;
+use crate::store::embedded::{Instructions, Obstacle, Onset, RollbackRoute, StoreKind};
+use crate::store::open::app_files::{kind_of_store, why_outdated};
+use crate::store::redb::described::LogLayout;
+use crate::store::redb::described::own_records::{Neighbour, OwnRollback, state_with_own_records};
+use crate::store::redb::other_tables::{StateFile, Whereabouts, applied, whereabouts};
+use crate::store::target::CHANGES_FOLDER;
+use crate::store::target::placeholder::Placeholder;
+use crate::vfs::{Fs, parent_of};
+
+/// A folder with more names holds snapshots or other data, and is not searched.
+const NAMES_MAX: usize = 1000;
+
+/// What is lost if the rollback takes the other tables from `file`.
+pub(super) fn loss_with_file(
+    fs: &dyn Fs,
+    state: &LogState,
+    path: &Path,
+    file: &StateFile,
+) -> Option<ExplainedLoss> {
+    let shown = path.display();
+    if file.lacks_tables_split_from(state) {
+        let reason = format!(
+            "{shown} has none of the tables that were moved out of the log's file, so it is not the \
+             state machine that the redb build expects"
+        );
+        return Some(ExplainedLoss::once(LossName::StateMachine, reason));
+    }
+    let why = why_outdated(fs, path, &[(GroupId::Unnamed, state.clone())])?;
+    Some(ExplainedLoss::once(LossName::StaleStateMachine, format!("{shown} {why}")))
+}
+
+/// What is lost if the rollback writes only the rows of the log.
+pub(super) fn loss_without_file(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    state: &LogState,
+    rollback: &OwnRollback<'_>,
+) -> Option<ExplainedLoss> {
+    let reason = if has_moved_tables(state) {
+        why_missing(state)?
+    } else if let Some((file, _)) = related_files(fs, source, rollback).first() {
+        format!("{} has rows of a table that the redb build keeps with its log", file.display())
+    } else if depends_on_state_machine(state) {
+        why_absent(state, rollback)?
+    } else {
+        return None;
+    };
+    Some(ExplainedLoss::once(LossName::StateMachine, reason))
+}
+
+/// Whether the conversion has split off some tables, or has left them behind.
+fn has_moved_tables(state: &LogState) -> bool {
+    whereabouts(state).is_some_and(|it| it != Whereabouts::NoneExisted)
+}
+
+/// Whether the application could not rebuild its state machine from the log.
+fn depends_on_state_machine(state: &LogState) -> bool {
+    let has_committed = state.hard.commit.is_some_and(|index| index.0 > 0);
+    let is_compacted = match state.bounds {
+        Some(bounds) => bounds.first().0 > 1,
+        None => has_committed || state.compacted.is_some() || state.snapshot_id().is_some(),
+    };
+    is_compacted || applied(state).is_some()
+}
+
+/// A conversion has seen all tables, so only a node that has joined on FastLog can lack one.
+fn why_absent(state: &LogState, rollback: &OwnRollback<'_>) -> Option<String> {
+    let table = rollback.absent_table().filter(|_| whereabouts(state).is_none())?;
+    Some(format!(
+        "the layout lists {table:?} under `other_tables`, but this log has no row of any such table, so \
+         the application may keep them in a separate file. If they are empty, list them under \
+         `empty_tables`"
+    ))
+}
+
+/// The only refusal that a compaction can cause: a new node then needs a state machine that is neither in
+/// its keys nor beside its log.
+pub(in crate::migrate) fn obstacle_after_compaction(
+    fs: &dyn Fs,
+    request: &Request,
+    opened: Input<'_>,
+) -> Option<Obstacle> {
+    let (state, rollback) = unsplit_rollback(request, opened)?;
+    let cause = why_absent(&state, &rollback)?;
+    let is_judged_now = depends_on_state_machine(&state)
+        || !related_files(fs, Source::of(opened), &rollback).is_empty();
+    if is_judged_now {
+        return None;
+    }
+    let remedy = "otherwise give that file to --other-tables-from at the rollback";
+    let obstacle = Obstacle::new(RollbackRoute::Layout, cause, remedy);
+    Some(Obstacle { onset: Onset::Compaction, ..obstacle })
+}
+
+/// The only file in the node that has tables of the log's redb file, if no conversion has recorded one.
+pub(in crate::migrate) fn unrecorded_state(
+    fs: &dyn Fs,
+    request: &Request,
+    opened: Input<'_>,
+) -> Option<PathBuf> {
+    let (_, rollback) = unsplit_rollback(request, opened)?;
+    let source = Source::of(opened);
+    let [(file, role)] = <[_; 1]>::try_from(related_files(fs, source, &rollback)).ok()?;
+    // Beside the log of another shard, the file may be that shard's.
+    let is_only_log = Placeholder::all_in(fs, parent_of(source.path)).len() <= 1;
+    (role == Neighbour::StateFile && is_only_log).then_some(file)
+}
+
+/// `None` unless the `opened` log has own records, and no conversion has moved any of its tables.
+fn unsplit_rollback<'s>(
+    request: &Request,
+    opened: Input<'s>,
+) -> Option<(LogState, OwnRollback<'s>)> {
+    let state = state_with_own_records(opened.store).filter(|state| !has_moved_tables(state))?;
+    let instructions =
+        Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
+    let rollback = plan_rollback(Source::of(opened), &instructions, None).ok()??;
+    Some((state, rollback))
+}
+
+/// The redb files that have rows for the rollback, in the log's directory and in the folders directly below.
+fn related_files(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    rollback: &OwnRollback<'_>,
+) -> Vec<(PathBuf, Neighbour)> {
+    if !rollback.has_other_tables() {
+        return Vec::new();
+    }
+    let mut paths = Vec::new();
+    for path in fs.list(parent_of(source.path)).unwrap_or_default() {
+        match fs.list(&path) {
+            Err(_) => paths.push(path),
+            Ok(inside) if inside.len() > NAMES_MAX || path.ends_with(CHANGES_FOLDER) => {}
+            // A folder with a placeholder is another node.
+            Ok(_) if !Placeholder::all_in(fs, &path).is_empty() => {}
+            Ok(inside) => paths.extend(inside),
+        }
+    }
+    let mut files = Vec::new();
+    for path in paths.into_iter().filter(|path| kind_of_store(fs, path) == Some(StoreKind::Redb)) {
+        let role = rollback.role_of(fs, &path);
+        if role != Neighbour::Unrelated {
+            files.push((path, role));
+        }
+    }
+    files
+}

@@ -1,0 +1,116 @@
+//! No command loses a state machine, or a vote, because the two are in different files.
+
+use super::node::{CONVERT, LATER_VOTE, Node, REDB_FILE, append};
+
+const REFUSED: i32 = 12;
+const STATE_FILE: &str = "node/state.redb";
+
+/// A new node with the entries 1 to 20. Its peers have the tables `kv` and `node` in their redb files.
+fn joined_node() -> Node {
+    let node = Node::joining();
+    node.write_redb("k3/raft.redb", "kv", &[("a", b"1")]);
+    node.write_redb("k3/raft.redb", "node", &[("name", b"one")]);
+    node.with_layout(&node.out("inspect k3 --layout"), |store| {
+        store.set("stable", "hard_state", r#"{"term":5,"vote":3,"commit":20}"#).unwrap();
+        append(store, 1..=20, 5);
+    });
+    node
+}
+
+#[test]
+fn a_damaged_state_file_hides_no_later_vote_from_a_restore() {
+    let node = Node::on_redb("k4");
+    node.write_redb(REDB_FILE, "kv", &[("a", b"a row to damage")]);
+    node.out(&format!("{CONVERT} --other-tables-to {STATE_FILE}"));
+    node.out("backup node node.tar.gz");
+    node.set("stable", "hard_state", [9, 1, 3, 0xc6, 1]);
+    node.edit(STATE_FILE, |bytes| {
+        let at = bytes.windows(9).position(|it| it == b"to damage").unwrap();
+        bytes[at..at + 9].fill(0);
+    });
+    node.says("restore node.tar.gz node --in-place", REFUSED, &["--allow-loss entries,vote"]);
+    let report = node.report(1, "verify node");
+    assert_eq!(report["result"]["stores"][0]["rollback_ready"], false);
+}
+
+#[test]
+fn a_new_node_needs_its_state_machine_once_its_log_is_compacted() {
+    for last_deleted in [10, 20] {
+        let node = joined_node();
+        node.says("inspect node", 0, &["after a compaction", "--other-tables-from"]);
+        node.with_store(|store| store.delete_rows(..=last_deleted).unwrap());
+        node.says("rollback node", REFUSED, &["\"kv\"", "--other-tables-from"]);
+    }
+}
+
+#[test]
+fn a_new_node_gets_the_tables_of_the_file_beside_its_log() {
+    let node = joined_node();
+    node.write_redb(STATE_FILE, "kv", &[("a", b"1")]);
+    node.with_store(|store| {
+        store.set("node", "name", "two").unwrap();
+        store.delete_rows(..=10).unwrap();
+    });
+    node.says("inspect node", 0, &["works, with"]);
+    node.says("rollback node", 0, &["state.redb: 1 table (kv) with 1 row"]);
+    node.says("discard node --dry-run --json", 0, &["\"unconfirmed_rollback\": true"]);
+}
+
+#[test]
+fn a_state_file_that_is_older_than_the_log_is_not_merged() {
+    let node = Node::on_redb("k3");
+    node.write_redb(REDB_FILE, "machine", &[("last_applied", &198_u64.to_le_bytes())]);
+    node.out(&format!("{CONVERT} --other-tables-to {STATE_FILE}"));
+    node.with_store(|store| {
+        store.set("stable", "hard_state", LATER_VOTE).unwrap();
+        append(store, 201..=220, 5);
+        store.delete_rows(..=210).unwrap();
+    });
+    node.says("rollback node", REFUSED, &["stale-state-machine"]);
+}
+
+#[test]
+fn a_state_machine_that_was_left_behind_is_missed() {
+    let node = Node::on_redb("k3");
+    node.write_redb(REDB_FILE, "stable", &[("last_applied", &198_u64.to_le_bytes())]);
+    node.write_redb(REDB_FILE, "kv", &[("a", &vec![7; 5 << 20])]);
+    assert!(!node.out(&format!("{CONVERT} --allow-loss other-tables")).contains("works"));
+    node.says("rollback node", REFUSED, &["left behind"]);
+}
+
+#[test]
+fn a_state_file_in_a_folder_is_merged_even_if_the_layout_has_seen_no_row_of_it() {
+    let node = Node::joining();
+    node.write_redb("k3/raft.redb", "kv", &[]);
+    std::fs::create_dir(node.path("node/machine")).unwrap();
+    node.write_redb("node/machine/state.redb", "kv", &[("a", b"1")]);
+    node.with_layout(&node.out("inspect k3 --layout"), |store| append(store, 1..=20, 5));
+    node.says("rollback node", 0, &["state.redb: 1 table (kv) with 1 row"]);
+}
+
+#[test]
+fn keys_that_the_new_build_has_abandoned_do_not_replace_its_state_file() {
+    let node = Node::on_redb("k3");
+    node.write_redb(REDB_FILE, "kv", &[("a", b"old")]);
+    node.out(CONVERT);
+    node.write_redb(STATE_FILE, "kv", &[("a", b"new")]);
+    node.says("inspect node", 0, &["is refused"]);
+    node.says("rollback node", REFUSED, &["both the log and", "\"kv\""]);
+    node.with_store(|store| store.remove("kv", "a").unwrap());
+    node.out("rollback node");
+    node.write_redb("k3/raft.redb", "kv", &[("a", b"new")]);
+    node.assert_same_as("k3/raft.redb");
+}
+
+#[test]
+fn a_second_file_of_the_redb_build_stays_even_if_it_has_a_table_of_the_same_name() {
+    let node = Node::on_redb("k3");
+    node.write_redb(REDB_FILE, "info", &[("version", b"1")]);
+    node.write_redb(STATE_FILE, "info", &[("version", b"2")]);
+    node.write_redb(STATE_FILE, "kv", &[("a", b"1")]);
+    node.out(CONVERT);
+    node.out("rollback node");
+    node.write_redb("k3/raft.redb", "info", &[("version", b"1")]);
+    node.assert_same_as("k3/raft.redb");
+    assert!(node.path(STATE_FILE).exists());
+}
