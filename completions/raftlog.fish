@@ -1032,6 +1032,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Sho
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l own-records -d 'Copy every row of a redb log, for an application that opens it with RecordStore'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l rollback-by-export -d 'Declare that the application rolls back with `export_to`, which settles the questions about `raftlog rollback`'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
@@ -1211,6 +1212,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l json -d 'Sho
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s q -l quiet -d 'Print only errors, requested data and plans'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l own-records -d 'Copy every row of a redb log, for an application that opens it with RecordStore'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l rollback-by-export -d 'Declare that the application rolls back with `export_to`, which settles the questions about `raftlog rollback`'
 complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''

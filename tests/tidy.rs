@@ -229,9 +229,11 @@ fn the_libraries_name_no_command_and_do_not_need_clap() {
         let has_steps =
             |path: &str| path.starts_with("runbook/") || path.ends_with("procedures.rs");
         for (path, text) in code(&dir).iter().filter(|(path, _)| !has_steps(path)) {
-            // A library that refuses to start names the upgrade step.
+            // A library that refuses to start names the upgrade step, or the step that undoes a conversion.
             let text = if ["crates/fastlog/src", "crates/embed/src"].contains(&dir.as_str()) {
                 text.replace("`raftlog migrate ", "")
+                    .replace("`raftlog revert DIR`", "")
+                    .replace("`raftlog rollback DIR`", "")
             } else {
                 text.clone()
             };

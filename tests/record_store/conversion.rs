@@ -139,7 +139,7 @@ fn a_new_node_creates_every_table_of_its_layout() {
 fn a_fastlog_with_a_hard_state_does_not_become_one_with_own_records() {
     let node = Node::on_redb("k1");
     node.out("migrate node --in-place");
-    node.says(CONVERT, REFUSED, &["raftlog revert", "raftlog rollback"]);
+    node.says(CONVERT, REFUSED, &["`revert`", "`rollback`"]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ use state_file::{loss_with_file, loss_without_file};
 pub(super) use state_file::{obstacle_after_compaction, unrecorded_state};
 
 /// What to do with a FastLog that was converted without own records.
-pub(crate) const CONVERT_AGAIN: &str = "return to redb with `raftlog revert`, or with `raftlog rollback` \
+pub(crate) const CONVERT_AGAIN: &str = "return to redb with `revert`, or with `rollback` \
     if the node has run since its conversion, and repeat this command";
 
 /// Whether a conversion of `source` to the format `to` is the rollback of a log with own records.

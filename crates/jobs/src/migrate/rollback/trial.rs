@@ -27,7 +27,7 @@ pub(super) fn in_node(
     let request = Request { dry_run: true, is_forecast: true, destined, ..request.clone() };
     let target = target_beside(targets, Source::of(opened));
     let error = request.run_listing(opened, target, None, targets, &mut Unobserved).err()?;
-    obstacle_of(error, "`raftlog rollback DIR --dry-run` lists the ways to continue")
+    obstacle_of(error, "`rollback DIR --dry-run` lists the ways to continue")
 }
 
 /// Why the rollback would be refused right after all groups of the redb log `source` were converted without a
