@@ -91,14 +91,21 @@ fn a_state_file_in_a_folder_is_merged_even_if_the_layout_has_seen_no_row_of_it()
 #[test]
 fn keys_that_the_new_build_has_abandoned_do_not_replace_its_state_file() {
     let node = Node::on_redb("k3");
-    node.write_redb(REDB_FILE, "kv", &[("a", b"old")]);
+    let write_state = |file: &str, value: &[u8], applied: u64| {
+        node.write_redb(file, "kv", &[("a", value)]);
+        node.write_redb(file, "kv_meta", &[("last_applied", &applied.to_le_bytes())]);
+    };
+    write_state(REDB_FILE, b"old", 190);
     node.out(CONVERT);
-    node.write_redb(STATE_FILE, "kv", &[("a", b"new")]);
+    write_state(STATE_FILE, b"new", 198);
     node.says("inspect node", 0, &["is refused"]);
     node.says("rollback node", REFUSED, &["both the log and", "\"kv\""]);
-    node.with_store(|store| store.remove("kv", "a").unwrap());
+    node.with_store(|store| {
+        store.remove("kv", "a").unwrap();
+        store.remove("kv_meta", "last_applied").unwrap();
+    });
     node.out("rollback node");
-    node.write_redb("k3/raft.redb", "kv", &[("a", b"new")]);
+    write_state("k3/raft.redb", b"new", 198);
     node.assert_same_as("k3/raft.redb");
 }
 

@@ -42,7 +42,7 @@ pub struct OwnRollback<'s> {
     /// The tables that are written row by row.
     tables: BTreeMap<String, (TableTypes, Rows)>,
     state_file: Option<Arc<StateFile>>,
-    /// The tables of the application's redb file that have neither entries nor a known record.
+    /// The tables of the application's redb file that have neither entries nor a record of the log.
     other_tables: BTreeSet<String>,
     /// See [`OwnRollback::absent_table`].
     absent_table: Option<String>,
@@ -92,10 +92,13 @@ impl<'s> OwnRollback<'s> {
             state_file.as_ref().map(|file| file.format()).or(format).unwrap_or(shape.format);
         let Shape { log, format, mut tables } = shape.in_format(format)?;
         let description = RecordedLayout::of(state).map(|description| description.layout);
-        let is_of_log = |name: &str| {
-            name == log.table || layouts.iter().chain(&description).any(|it| it.has_table(name))
-        };
-        let other_tables = tables.keys().filter(|name| !is_of_log(name)).cloned().collect();
+        let records = layouts.iter().chain(&description).flat_map(|layout| &layout.records);
+        // A record without fields may be the vote.
+        let of_log = records.filter(|record| record.is_of_log() || record.fields.is_empty());
+        let mut tables_of_log = BTreeSet::from_iter(of_log.map(|record| &record.table));
+        tables_of_log.insert(&log.table);
+        let other_tables =
+            tables.keys().filter(|name| !tables_of_log.contains(name)).cloned().collect();
         for table in state_file.iter().flat_map(|file| &file.tables) {
             if !table.definition.is_multimap {
                 tables.entry(table.name.clone()).or_insert_with(|| TableTypes::of(table));
@@ -215,12 +218,12 @@ impl<'s> OwnRollback<'s> {
     pub fn role_of(&self, fs: &dyn Fs, path: &Path) -> Neighbour {
         let Ok(file) = RedbFile::open(fs, path) else { return Neighbour::Unrelated };
         let with_rows = file.tables.iter().filter(|table| table.definition.rows > 0);
-        let (shared, own): (Vec<&String>, Vec<&String>) =
-            with_rows.map(|table| &table.name).partition(|name| self.other_tables.contains(*name));
-        let is_log = own.contains(&&self.entries.layout.log.table);
+        let names = Vec::from_iter(with_rows.map(|table| &table.name));
+        let shared = Vec::from_iter(names.iter().filter(|name| self.other_tables.contains(**name)));
+        let is_log = names.contains(&&self.entries.layout.log.table);
         if shared.is_empty() || is_log {
             Neighbour::Unrelated
-        } else if own.is_empty() {
+        } else if names.iter().all(|name| self.tables.contains_key(*name)) {
             Neighbour::StateFile
         } else if shared.iter().all(|name| self.has_keys_in(name)) {
             // Two files of the redb build may each have a table such as `meta`.
