@@ -1,4 +1,4 @@
-//! A further row beside the vote, such as a version, is carried by every way in and back.
+//! A further row beside the vote, such as a version, survives every conversion and rollback.
 
 use std::fs;
 use std::path::PathBuf;

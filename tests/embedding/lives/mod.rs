@@ -1,4 +1,4 @@
-//! Whole lives of a node on the adapters: its time on redb, a way in, its time on FastLog, and a way back. The
+//! Whole lives of a node on the adapters: its time on redb, a conversion, its time on FastLog, and a rollback. The
 //! oracle is a twin that gets the same calls on redb.
 
 mod declarations;

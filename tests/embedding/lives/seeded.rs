@@ -5,7 +5,7 @@
 //! 3. A refused rollback changes nothing, so that the node still starts on FastLog.
 //!
 //! `RAFTLOG_LIFE_SEEDS=COUNT` draws more lives, and `RAFTLOG_TEST_BINARY` judges another release of the command.
-//! With `--nocapture`, the test prints how many lives of each way in were right, asked, refused and wrong.
+//! With `--nocapture`, the test prints how many lives of each kind of conversion were right, asked, refused and wrong.
 
 #![allow(clippy::print_stdout)]
 
