@@ -1,6 +1,7 @@
 //! The identifiers of entries and logs: index, term and group.
 
 use std::fmt;
+use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
 #[cfg(feature = "json")]
@@ -64,6 +65,22 @@ pub struct IndexRange {
 }
 
 impl IndexRange {
+    /// `None` if `range` is empty.
+    #[doc(hidden)]
+    pub fn of_bounds(range: &impl RangeBounds<u64>) -> Option<IndexRange> {
+        let first = match range.start_bound() {
+            Bound::Included(first) => *first,
+            Bound::Excluded(before) => before.checked_add(1)?,
+            Bound::Unbounded => 0,
+        };
+        let last = match range.end_bound() {
+            Bound::Included(last) => *last,
+            Bound::Excluded(after) => after.checked_sub(1)?,
+            Bound::Unbounded => u64::MAX,
+        };
+        IndexRange::new(LogIndex(first), LogIndex(last))
+    }
+
     /// All indexes.
     pub const ALL: IndexRange = IndexRange { first: LogIndex(0), last: LogIndex(u64::MAX) };
 

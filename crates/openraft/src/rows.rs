@@ -10,14 +10,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::catch_up::{Calls, failed};
 use crate::exact::{Sequences, form_of};
-use crate::store::{admit, decode_entry, encode_entry, indexes, read_from_disk};
+use crate::store::{admit, decode_entry, encode_entry, read_from_disk};
 use crate::threads::{Task, unblock};
 use crate::types::Types;
 use crate::{Codec, Error};
 use raftlog_embed::{Group, Progress, RowDigest};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
-use raftlog_model::{LogId, LogIndex};
+use raftlog_model::{IndexRange, LogId, LogIndex};
 
 /// A read from the program's store cannot be limited in bytes, and large entries may follow small ones.
 const READ_ENTRIES_MAX: usize = 16;
@@ -343,7 +343,7 @@ impl FastLogRows {
 
 fn read(group: &Group, asked: &Range<u64>) -> Result<PackedRows, Error> {
     let mut rows = PackedRows::default();
-    let Some(range) = indexes(asked) else { return Ok(rows) };
+    let Some(range) = IndexRange::of_bounds(asked) else { return Ok(rows) };
     for stored in read_from_disk(group, range, BATCH_BYTES)? {
         rows.push(stored.id(), &group.row(&stored)?);
     }

@@ -1,7 +1,6 @@
 //! The log store, apart from the traits of a particular release of openraft.
 
 use std::marker::PhantomData;
-use std::ops::{Bound, RangeBounds};
 
 use serde::de::DeserializeOwned;
 
@@ -40,21 +39,6 @@ impl<T, K> From<Group> for Store<T, K> {
     fn from(group: Group) -> Store<T, K> {
         Store { group, types: PhantomData }
     }
-}
-
-/// The indexes of a range of openraft; `None` if there are none.
-pub(crate) fn indexes(range: &impl RangeBounds<u64>) -> Option<IndexRange> {
-    let first = match range.start_bound() {
-        Bound::Included(first) => *first,
-        Bound::Excluded(before) => before.checked_add(1)?,
-        Bound::Unbounded => 0,
-    };
-    let last = match range.end_bound() {
-        Bound::Included(last) => *last,
-        Bound::Excluded(after) => after.checked_sub(1)?,
-        Bound::Unbounded => u64::MAX,
-    };
-    IndexRange::new(LogIndex(first), LogIndex(last))
 }
 
 /// Reads the entries of `range` from the disk, until they have `bytes_max` bytes.

@@ -18,13 +18,13 @@ use openraft10::{OptionalSend, RaftLogReader, RaftTypeConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::catch_up::{Calls, Ends};
-use crate::store::{Store, indexes, log_store};
+use crate::store::{Store, log_store};
 use crate::switch::switch;
 use crate::types::{Types, node_id_text};
 use crate::{Builder, Codec, Error};
 use raftlog_fastlog::Ticket;
 use raftlog_fastlog::policy::Ack;
-use raftlog_model::{GroupId, LogId, LogIndex, Term};
+use raftlog_model::{GroupId, IndexRange, LogId, LogIndex, Term};
 
 /// This release of openraft with the program's type configuration `C`, for the shared code.
 struct Release<C>(PhantomData<C>);
@@ -154,11 +154,11 @@ impl<C: RaftTypeConfig, K: Codec> RaftLogReader<C> for LogStore<C, K> {
         &mut self,
         range: R,
     ) -> io::Result<Vec<C::Entry>> {
-        self.0.entries(indexes(&range), false).await.map_err(io::Error::other)
+        self.0.entries(IndexRange::of_bounds(&range), false).await.map_err(io::Error::other)
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<C::Entry>> {
-        self.0.entries(indexes(&(start..end)), true).await.map_err(io::Error::other)
+        self.0.entries(IndexRange::of_bounds(&(start..end)), true).await.map_err(io::Error::other)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<VoteOf<C>>> {

@@ -15,11 +15,11 @@ use openraft::{
 };
 
 use crate::catch_up::{Calls, Ends};
-use crate::store::{Store, indexes, log_store};
+use crate::store::{Store, log_store};
 use crate::switch::switch;
 use crate::types::{Types, node_id_text};
 use crate::{Builder, Codec, Error};
-use raftlog_model::{GroupId, LogIndex, Term};
+use raftlog_model::{GroupId, IndexRange, LogIndex, Term};
 
 pub use crate::adaptor::Adaptor;
 
@@ -89,7 +89,7 @@ impl<C: RaftTypeConfig, K: Codec> RaftLogReader<C> for LogStore<C, K> {
         &mut self,
         range: R,
     ) -> Outcome<C, Vec<C::Entry>> {
-        let entries = self.0.entries(indexes(&range), false).await;
+        let entries = self.0.entries(IndexRange::of_bounds(&range), false).await;
         Ok(entries.map_err(|error| StorageIOError::read_logs(&error))?)
     }
 }

@@ -16,7 +16,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::transaction::{KeyChange, index_range};
+use self::transaction::KeyChange;
 pub use self::transaction::{Row, Transaction};
 use self::unwritten::Unwritten;
 use crate::counters::Counters;
@@ -27,7 +27,7 @@ use crate::options::Options;
 use crate::running::open::RecordsOf;
 use crate::support::threads::{Mutex, lock};
 use crate::tables::batch::Batch;
-use raftlog_model::{LogIndex, SharedBytes, StableValue};
+use raftlog_model::{IndexRange, LogIndex, SharedBytes, StableValue};
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Fs};
 
@@ -176,7 +176,7 @@ impl RecordStore {
     /// # Errors
     /// As [`RecordStore::row`].
     pub fn rows(&self, range: impl RangeBounds<u64>) -> Result<Vec<Row>, RecordError> {
-        let Some(range) = index_range(&range) else { return Ok(Vec::new()) };
+        let Some(range) = IndexRange::of_bounds(&range) else { return Ok(Vec::new()) };
         let read = || {
             let entries = self.log.entries(self.group, range);
             entries.map(|placed| Ok(Row::of(placed?.entry))).collect()

@@ -1,7 +1,7 @@
 //! The changes that a [`RecordStore`](super::RecordStore) makes at once.
 
 use std::fmt;
-use std::ops::{Bound, RangeBounds};
+use std::ops::RangeBounds;
 
 use crate::format::own_key;
 use raftlog_model::{Entry, EntryExtra, EntryKind, IndexRange, LogIndex, SharedBytes, Term};
@@ -94,7 +94,7 @@ impl Transaction {
     /// Deletes the rows in `range` that exist: at the front with `..=last`, at the end with `first..`, or
     /// all with `..`. Their space is freed in the background.
     pub fn delete_rows(&mut self, range: impl RangeBounds<u64>) -> &mut Transaction {
-        if let Some(range) = index_range(&range) {
+        if let Some(range) = IndexRange::of_bounds(&range) {
             let stored = std::mem::take(&mut self.rows.stored);
             self.rows.earlier.extend([RowChange::Store(stored), RowChange::Delete(range)]);
         }
@@ -138,19 +138,4 @@ impl fmt::Debug for Transaction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Transaction").field("keys", &self.keys.len()).finish_non_exhaustive()
     }
-}
-
-/// `None` if `range` is empty.
-pub(super) fn index_range(range: &impl RangeBounds<u64>) -> Option<IndexRange> {
-    let first = match range.start_bound() {
-        Bound::Included(first) => *first,
-        Bound::Excluded(before) => before.checked_add(1)?,
-        Bound::Unbounded => 0,
-    };
-    let last = match range.end_bound() {
-        Bound::Included(last) => *last,
-        Bound::Excluded(after) => after.checked_sub(1)?,
-        Bound::Unbounded => u64::MAX,
-    };
-    IndexRange::new(LogIndex(first), LogIndex(last))
 }
