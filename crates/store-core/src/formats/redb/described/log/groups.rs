@@ -124,7 +124,7 @@ impl Found {
     }
 
     /// Sorts the rows by `layout`. `recorded` has the tables of a converted log; their types are replaced
-    /// with those in the file. Refuses a file without the table of the log.
+    /// with those in the file. Refuses a file without the table of the log, unless its node has only voted.
     pub fn read(
         pages: &Pages,
         tables: &[Table],
@@ -140,6 +140,9 @@ impl Found {
         };
         let description = RecordedLayout::new(layout.clone(), types);
         if !description.types.contains_key(&layout.log.table) {
+            if let Some(read) = Found::before_first_entry(pages, tables, description)? {
+                return Ok(read);
+            }
             let names: Vec<String> =
                 tables.iter().take(8).map(|table| format!("{:?}", table.name)).collect();
             let names = names.join(", ");
@@ -153,6 +156,27 @@ impl Found {
         }
         let found = Found::by_description(pages, tables, &description)?;
         Ok((description, found))
+    }
+
+    /// Reads the file of a node that has voted, but has not yet created its table of entries. `None` unless
+    /// the section `[file]` knows every table of the file, and the file has the current term.
+    fn before_first_entry(
+        pages: &Pages,
+        tables: &[Table],
+        description: RecordedLayout,
+    ) -> Result<Option<(RecordedLayout, Found)>, StoreError> {
+        let RecordedLayout { layout, mut types, .. } = description;
+        let mut declared = layout.file.as_ref().map(|file| file.all_types()).unwrap_or_default();
+        let knows_all = tables.iter().all(|table| declared.contains_key(&table.name));
+        let Some(log_types) = declared.remove(&layout.log.table).filter(|_| knows_all) else {
+            return Ok(None);
+        };
+        types.insert(layout.log.table.clone(), log_types);
+        let description = RecordedLayout::new(layout, types);
+        let found = Found::by_description(pages, tables, &description)?;
+        let term_of = |group: &Group| description.records(&group.stable).number(Role::CurrentTerm);
+        let has_term = found.groups.values().all(|group| term_of(group).is_some());
+        Ok(has_term.then_some((description, found)))
     }
 
     /// Like [`Found::read`], for a file that may lack any of the tables.
