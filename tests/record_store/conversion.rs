@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::node::{CONVERT, FASTLOG, LATER_VOTE, Node, REDB_FILE, append};
+use super::node::{CONVERT, FASTLOG, LATER_VOTE, Node, REDB_FILE, STATE_FILE, append};
 use crate::support::{names_in, redb};
 
 const REFUSED: i32 = 12;
@@ -71,7 +71,7 @@ fn a_large_state_machine_needs_a_file_of_its_own() {
 
 #[test]
 fn a_split_never_moves_a_table_that_may_have_the_vote() {
-    let node = Node::on_redb("k4");
+    let node = Node::on_redb("k4").with_state_in(STATE_FILE);
     add_state_machine(&node, REDB_FILE);
     node.write_redb(REDB_FILE, "stable", &[("last_applied", &198_u64.to_le_bytes())]);
     node.out(&format!("{CONVERT} {SPLIT}"));
@@ -171,4 +171,32 @@ fn several_groups_and_other_formats_are_refused() {
     fs::copy(redb("redb-schema", "schema-tuple"), node.path(REDB_FILE)).unwrap();
     node.says(CONVERT, REFUSED, &["single log", "without --own-records"]);
     node.says("migrate k3 new.db --to boltdb --own-records", 2, &["only for targets of format"]);
+}
+
+#[test]
+fn a_node_that_has_voted_before_its_first_entry_converts_with_the_layout_of_a_peer() {
+    let node = Node::joining();
+    let vote = br#"{"term":1,"vote":2,"commit":0}"#;
+    node.write_redb(REDB_FILE, "stable", &[("hard_state", vote)]);
+    fs::write(node.path("raft.layout"), node.out("inspect k3 --layout")).unwrap();
+    node.out(&format!("{CONVERT} --redb-layout raft.layout"));
+    node.with_store(|store| {
+        assert_eq!(store.get("stable", "hard_state").as_deref(), Some(&vote[..]));
+        store.set("stable", "hard_state", LATER_VOTE).unwrap();
+        append(store, 1..=200, 5);
+    });
+    node.out("rollback node");
+    node.says("inspect node", 0, &["1 … 200", "term 5   vote 3 in term 5"]);
+}
+
+#[test]
+fn a_log_that_a_snapshot_has_emptied_is_sound_in_both_forms() {
+    let node = Node::converted("k3");
+    node.with_store(|store| {
+        store.delete_rows(..).unwrap();
+        store.set("stable", "hard_state", r#"{"term":5,"vote":3,"commit":900}"#).unwrap();
+    });
+    node.out("verify node");
+    node.out("rollback node");
+    node.out("verify node");
 }

@@ -6,7 +6,7 @@
 use std::fs;
 use std::ops::{Deref, RangeInclusive};
 
-use raftlog_fastlog::{Error, FastLog, Options, RecordStore, Row};
+use raftlog_fastlog::{Error, FastLog, Options, OtherTables, RecordError, RecordStore, Row};
 use redb::Database;
 
 use super::tables::{Contents, TEXT_TO_BYTES};
@@ -16,19 +16,24 @@ use crate::support::lock::wait_for_starting_children;
 
 pub const CONVERT: &str = "migrate node --in-place --own-records";
 pub const REDB_FILE: &str = "node/raft.redb";
+pub const STATE_FILE: &str = "node/state.redb";
 pub const FASTLOG: &str = "node/raft.redb.fastlog";
 
 /// A vote of k3 in the term 5, with the commit index 200.
 pub const LATER_VOTE: &str = r#"{"term":5,"vote":3,"commit":200}"#;
 
 /// The data directory `node`, beside the eight originals.
-pub struct Node(Case);
+pub struct Node {
+    case: Case,
+    /// Where the FastLog build says that it keeps its other tables, unless they are keys.
+    pub state_file: Option<&'static str>,
+}
 
 impl Deref for Node {
     type Target = Case;
 
     fn deref(&self) -> &Case {
-        &self.0
+        &self.case
     }
 }
 
@@ -36,7 +41,7 @@ impl Node {
     pub fn on_redb(application: &str) -> Node {
         let case = Case::beside("ordinary");
         copy_tree(&case.path(application), &case.path("node"));
-        Node(case)
+        Node { case, state_file: None }
     }
 
     pub fn converted(application: &str) -> Node {
@@ -49,7 +54,12 @@ impl Node {
     pub fn joining() -> Node {
         let case = Case::beside("ordinary");
         fs::create_dir(case.path("node")).unwrap();
-        Node(case)
+        Node { case, state_file: None }
+    }
+
+    /// The same node, whose FastLog build declares `file` for its other tables.
+    pub fn with_state_in(self, file: &'static str) -> Node {
+        Node { state_file: Some(file), ..self }
     }
 
     /// Starts the FastLog build, lets it do `work`, and stops it.
@@ -58,15 +68,20 @@ impl Node {
     }
 
     pub fn with_layout<T>(&self, layout: &str, work: impl FnOnce(&RecordStore) -> T) -> T {
-        wait_for_starting_children();
-        let options = Options { segment_bytes: Some(16 << 10), ..Options::default() };
-        let options = options.beside(self.path("node/state.redb"));
-        let old = self.path(REDB_FILE);
-        let store = RecordStore::on_disk_replacing(self.path(FASTLOG), old, layout, &options);
-        let store = store.unwrap();
+        let store = self.start(layout).unwrap();
         let result = work(&store);
         store.close().unwrap();
         result
+    }
+
+    pub fn start(&self, layout: &str) -> Result<RecordStore, RecordError> {
+        wait_for_starting_children();
+        let options = Options { segment_bytes: Some(16 << 10), ..Options::default() };
+        let options = options.beside(self.path(STATE_FILE));
+        let state_file = self.state_file.map(|file| self.path(file));
+        let other_tables = state_file.as_deref().map_or(OtherTables::Kept, OtherTables::MovedTo);
+        let old = self.path(REDB_FILE);
+        RecordStore::on_disk_replacing(self.path(FASTLOG), old, layout, other_tables, &options)
     }
 
     pub fn set(&self, table: &str, key: &str, value: impl AsRef<[u8]>) {

@@ -1,9 +1,8 @@
 //! No command loses a state machine, or a vote, because the two are in different files.
 
-use super::node::{CONVERT, LATER_VOTE, Node, REDB_FILE, append};
+use super::node::{CONVERT, LATER_VOTE, Node, REDB_FILE, STATE_FILE, append};
 
 const REFUSED: i32 = 12;
-const STATE_FILE: &str = "node/state.redb";
 
 /// A new node with the entries 1 to 20. Its peers have the tables `kv` and `node` in their redb files.
 fn joined_node() -> Node {
@@ -19,7 +18,7 @@ fn joined_node() -> Node {
 
 #[test]
 fn a_damaged_state_file_hides_no_later_vote_from_a_restore() {
-    let node = Node::on_redb("k4");
+    let node = Node::on_redb("k4").with_state_in(STATE_FILE);
     node.write_redb(REDB_FILE, "kv", &[("a", b"a row to damage")]);
     node.out(&format!("{CONVERT} --other-tables-to {STATE_FILE}"));
     node.out("backup node node.tar.gz");
@@ -45,7 +44,7 @@ fn a_new_node_needs_its_state_machine_once_its_log_is_compacted() {
 
 #[test]
 fn a_new_node_gets_the_tables_of_the_file_beside_its_log() {
-    let node = joined_node();
+    let node = joined_node().with_state_in(STATE_FILE);
     node.write_redb(STATE_FILE, "kv", &[("a", b"1")]);
     node.with_store(|store| {
         store.set("node", "name", "two").unwrap();
@@ -58,7 +57,7 @@ fn a_new_node_gets_the_tables_of_the_file_beside_its_log() {
 
 #[test]
 fn a_state_file_that_is_older_than_the_log_is_not_merged() {
-    let node = Node::on_redb("k3");
+    let node = Node::on_redb("k3").with_state_in(STATE_FILE);
     node.write_redb(REDB_FILE, "machine", &[("last_applied", &198_u64.to_le_bytes())]);
     node.out(&format!("{CONVERT} --other-tables-to {STATE_FILE}"));
     node.with_store(|store| {
@@ -79,25 +78,97 @@ fn a_state_machine_that_was_left_behind_is_missed() {
 }
 
 #[test]
-fn a_state_file_in_a_folder_is_merged_even_if_the_layout_has_seen_no_row_of_it() {
+fn a_declared_state_file_is_merged_wherever_it_is() {
+    for file in ["node/a/b/state.redb", "elsewhere/state.redb"] {
+        let node = Node::joining().with_state_in(file);
+        node.write_redb("k3/raft.redb", "kv", &[]);
+        std::fs::create_dir_all(node.path(file).parent().unwrap()).unwrap();
+        node.write_redb(file, "kv", &[("a", b"1")]);
+        node.with_layout(&node.out("inspect k3 --layout"), |store| append(store, 1..=20, 5));
+        node.says("rollback node", 0, &["state.redb: 1 table (kv) with 1 row"]);
+    }
+}
+
+#[test]
+fn a_declared_state_file_is_checked_and_moves_with_its_node() {
+    let node = joined_node().with_state_in(STATE_FILE);
+    node.write_redb(STATE_FILE, "kv", &[("a", b"1")]);
+    node.with_store(|store| store.delete_rows(..=10).unwrap());
+    node.out("backup node node.tar.gz");
+    node.out("restore node.tar.gz restored");
+    node.out("diff node restored");
+    std::fs::remove_file(node.path(STATE_FILE)).unwrap();
+    node.says("verify node", 3, &["R118", "is missing"]);
+    node.says("rollback node", REFUSED, &["--other-tables-from"]);
+    node.says("rollback restored", 0, &["restored/state.redb: 1 table (kv) with 1 row"]);
+}
+
+#[test]
+fn a_state_file_that_was_not_declared_stops_the_rollback() {
     let node = Node::joining();
     node.write_redb("k3/raft.redb", "kv", &[]);
     std::fs::create_dir(node.path("node/machine")).unwrap();
     node.write_redb("node/machine/state.redb", "kv", &[("a", b"1")]);
     node.with_layout(&node.out("inspect k3 --layout"), |store| append(store, 1..=20, 5));
-    node.says("rollback node", 0, &["state.redb: 1 table (kv) with 1 row"]);
+    node.says("rollback node", REFUSED, &["machine/state.redb", "--other-tables-from"]);
+    node.out("rollback node --other-tables-from node/machine/state.redb");
+}
+
+#[test]
+fn the_first_start_must_agree_with_the_conversion() {
+    let split = format!("{CONVERT} --other-tables-to {STATE_FILE}");
+    for (state_file, wrong, right) in
+        [(Some(STATE_FILE), CONVERT, &*split), (None, &split, CONVERT)]
+    {
+        let mut node = Node::on_redb("k3");
+        node.state_file = state_file;
+        node.write_redb(REDB_FILE, "kv", &[("a", b"1")]);
+        node.out(wrong);
+        let refusal = node.start("k3's layout").unwrap_err().to_string();
+        assert!(refusal.contains("`raftlog revert DIR`"), "{refusal}");
+        node.out("revert node");
+        node.out(right);
+        node.with_store(|store| assert_eq!(store.last_index(), Some(200)));
+    }
+
+    let node = Node::on_redb("k3").with_state_in("node/machine.redb");
+    node.write_redb(REDB_FILE, "kv", &[("a", b"1")]);
+    node.out(&split);
+    assert!(node.start("").is_err());
+    std::fs::rename(node.path(STATE_FILE), node.path("node/machine.redb")).unwrap();
+    node.set("stable", "hard_state", LATER_VOTE);
+    node.says("rollback node", 0, &["machine.redb: 1 table (kv) with 1 row"]);
+}
+
+#[test]
+fn a_later_build_may_move_its_tables_back_into_keys() {
+    let mut node = Node::on_redb("k3").with_state_in(STATE_FILE);
+    node.write_redb(REDB_FILE, "kv", &[("a", b"1")]);
+    node.write_redb("k3/raft.redb", "kv", &[("a", b"2")]);
+    let layout = node.out("inspect node --layout");
+    node.out(&format!("{CONVERT} --other-tables-to {STATE_FILE}"));
+    node.with_store(|_| {});
+    node.state_file = None;
+    node.with_layout(&layout, |store| store.set("kv", "a", "2").unwrap());
+    node.says("rollback node", REFUSED, &["state.redb"]);
+    std::fs::remove_file(node.path(STATE_FILE)).unwrap();
+    node.out("rollback node");
+    node.assert_same_as("k3/raft.redb");
 }
 
 #[test]
 fn keys_that_the_new_build_has_abandoned_do_not_replace_its_state_file() {
-    let node = Node::on_redb("k3");
-    let write_state = |file: &str, value: &[u8], applied: u64| {
+    let mut node = Node::on_redb("k3");
+    let write_state = |node: &Node, file: &str, value: &[u8], applied: u64| {
         node.write_redb(file, "kv", &[("a", value)]);
         node.write_redb(file, "kv_meta", &[("last_applied", &applied.to_le_bytes())]);
     };
-    write_state(REDB_FILE, b"old", 190);
+    write_state(&node, REDB_FILE, b"old", 190);
     node.out(CONVERT);
-    write_state(STATE_FILE, b"new", 198);
+    node.with_store(|_| {});
+    write_state(&node, STATE_FILE, b"new", 198);
+    node.state_file = Some(STATE_FILE);
+    node.with_store(|_| {});
     node.says("inspect node", 0, &["is refused"]);
     node.says("rollback node", REFUSED, &["both the log and", "\"kv\""]);
     node.with_store(|store| {
@@ -105,7 +176,7 @@ fn keys_that_the_new_build_has_abandoned_do_not_replace_its_state_file() {
         store.remove("kv_meta", "last_applied").unwrap();
     });
     node.out("rollback node");
-    write_state("k3/raft.redb", b"new", 198);
+    write_state(&node, "k3/raft.redb", b"new", 198);
     node.assert_same_as("k3/raft.redb");
 }
 

@@ -6,6 +6,7 @@ mod features;
 mod guide;
 mod node_record;
 mod notes;
+mod own_records;
 mod recent_stores;
 mod recorded;
 pub mod routes;

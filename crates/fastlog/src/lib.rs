@@ -95,7 +95,7 @@ pub use read::range::{SpanReader, SpanVisitor};
 pub use read::records::{RecordView, Standing};
 #[doc(hidden)]
 pub use read::view::{Counts, LogView};
-pub use record_store::{RecordError, RecordStore, Row, Transaction};
+pub use record_store::{OtherTables, RecordError, RecordStore, Row, Transaction};
 #[doc(hidden)]
 pub use replay::walk::OpeningWatch;
 pub use reports::{Purged, RecoveryReport, TornTail};

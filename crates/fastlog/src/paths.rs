@@ -30,6 +30,16 @@ pub fn absolute(fs: &dyn Fs, path: &Path) -> PathBuf {
     current_dir.join(path).components().collect()
 }
 
+/// The absolute form of `path`. A file that moves with the absolute path `fastlog` is spelled with the same
+/// links as that.
+pub fn spelled_like(fs: &dyn Fs, fastlog: &Path, path: &Path) -> PathBuf {
+    let dir = parent_of(fastlog);
+    match in_resolved_dir(fs, path).strip_prefix(resolved(fs, dir)) {
+        Ok(below) => dir.join(below),
+        Err(_) => absolute(fs, path),
+    }
+}
+
 /// Whether `path` contains `..`.
 pub fn leads_up(path: &Path) -> bool {
     path.components().any(|part| part == Component::ParentDir)

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use raftlog_fastlog::policy::Durability;
-use raftlog_fastlog::{Options, RecordStore, Stepping};
+use raftlog_fastlog::{Options, OtherTables, RecordStore, Stepping};
 use raftlog_simulate::copy_file_tree;
 use raftlog_vfs::sim::{CallNo, Disk, ImageSampling, Profile, Seed, SimClock, SimFs};
 use raftlog_vfs::{OpenMode, Vfs, VfsFile};
@@ -81,7 +81,9 @@ impl Machine {
         let clock = Arc::new(SimClock::new());
         let dir = root.join(FASTLOG_DIR);
         let old = root.join(REDB_FILE);
-        let store = RecordStore::open_replacing(fs, clock, &dir, &old, layout, &options).unwrap();
+        let store =
+            RecordStore::open_replacing(fs, clock, &dir, &old, layout, OtherTables::Kept, &options)
+                .unwrap();
         Storage(Box::new(store))
     }
 

@@ -11,7 +11,7 @@ mod style;
 use std::path::Path;
 
 use fastrand::Rng;
-use raftlog_fastlog::{Options, RecordStore};
+use raftlog_fastlog::{Options, OtherTables, RecordStore};
 use redb::Database;
 
 use self::life::{EVENTS, Event};
@@ -55,7 +55,8 @@ fn open_store(node: &Case, style: &Style, layout: &str) -> Box<dyn Store> {
     let options = Options { segment_bytes: Some(16 << 10), ..Options::default() };
     let options = options.beside(node.path(ordinary::STATE_MACHINE_FILE));
     let dir = node.path(&format!("{}.fastlog", style.file));
-    Box::new(RecordStore::on_disk_replacing(dir, node.path(style.file), layout, &options).unwrap())
+    let old = node.path(style.file);
+    Box::new(RecordStore::on_disk_replacing(dir, old, layout, OtherTables::Kept, &options).unwrap())
 }
 
 fn check_reads(

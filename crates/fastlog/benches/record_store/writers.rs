@@ -9,7 +9,9 @@ use std::time::Instant;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::model::{Candidate, Entry, LogId, LogIndex, Term, Vote};
 use raftlog_fastlog::policy::{Durability, SYNC_INTERVAL};
-use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Options, RecordStore, Row, Transaction};
+use raftlog_fastlog::{
+    AppliedAndSynced, Batch, FastLog, Options, OtherTables, RecordStore, Row, Transaction,
+};
 use redb::{Database, TableDefinition, WriteTransaction};
 
 use super::Result;
@@ -41,7 +43,8 @@ fn options(level: Durability) -> Options {
 
 fn open_store(dir: &Path, level: Durability) -> Result<Box<dyn Writer>> {
     let old = dir.join("raft.redb");
-    Ok(Box::new(RecordStore::on_disk_replacing(dir.join("log"), old, "", &options(level))?))
+    let new = dir.join("log");
+    Ok(Box::new(RecordStore::on_disk_replacing(new, old, "", OtherTables::Kept, &options(level))?))
 }
 
 impl Writer for RecordStore {

@@ -1,7 +1,65 @@
-//! How a log with the application's own records is marked, and how its keys are named.
+//! How a log with the application's own records is marked, how its keys are named, and where it
+//! records the application's other tables.
+
+use std::path::PathBuf;
 
 /// The schema of the only group of such a log.
 pub const OWN_RECORDS_SCHEMA: &str = "own-records";
+
+/// The stable key that holds a [`TablesRecord`].
+pub const OTHER_TABLES_KEY: &[u8] = b"raftlog.other-tables";
+
+/// Where the tables are that shared the redb file with the log. A conversion records what it has done
+/// with them, and each start replaces that with what the application declares.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TablesRecord {
+    /// The conversion has turned all of them into keys.
+    ConvertedWhole,
+    /// The conversion has moved them to a file of their own.
+    ConvertedSplit,
+    /// The application keeps them as keys.
+    Kept,
+    /// The application keeps them in a file. The paths are absolute, so that a reader can tell a node
+    /// that was moved from a copy.
+    Moved {
+        /// The log itself.
+        fastlog: PathBuf,
+        /// Its placeholder.
+        old_log: PathBuf,
+        /// The file with the tables.
+        state: PathBuf,
+    },
+}
+
+impl TablesRecord {
+    /// The value of the key.
+    pub fn to_text(&self) -> String {
+        match self {
+            TablesRecord::ConvertedWhole => "converted-whole".to_owned(),
+            TablesRecord::ConvertedSplit => "converted-split".to_owned(),
+            TablesRecord::Kept => "kept".to_owned(),
+            TablesRecord::Moved { fastlog, old_log, state } => {
+                format!("moved\0{}\0{}\0{}", fastlog.display(), old_log.display(), state.display())
+            }
+        }
+    }
+
+    /// `None` for a value that this release does not know.
+    pub fn parse(value: &[u8]) -> Option<TablesRecord> {
+        let fields = Vec::from_iter(str::from_utf8(value).ok()?.splitn(4, '\0'));
+        match fields[..] {
+            ["converted-whole"] => Some(TablesRecord::ConvertedWhole),
+            ["converted-split"] => Some(TablesRecord::ConvertedSplit),
+            ["kept"] => Some(TablesRecord::Kept),
+            ["moved", fastlog, old_log, state] => Some(TablesRecord::Moved {
+                fastlog: fastlog.into(),
+                old_log: old_log.into(),
+                state: state.into(),
+            }),
+            _ => None,
+        }
+    }
+}
 
 /// Ends the name of the table.
 const SEPARATOR: u8 = b'/';

@@ -75,14 +75,14 @@ impl FastLog {
         options.on_disk_replacing(dir, old, redb_layout)
     }
 
-    /// Stores the text of a layout file, unless the group already has the same text.
-    fn store_redb_layout(&self, group: GroupNo, layout: &str) -> Result<(), Error> {
-        let layout = StableValue::bytes(layout.as_bytes());
-        if self.stable_value(group, REDB_LAYOUT_KEY).as_ref() == Some(&layout.bytes) {
+    /// Stores `text` in a stable key, unless the group already has the same text there.
+    pub(crate) fn store_text(&self, group: GroupNo, key: &[u8], text: &str) -> Result<(), Error> {
+        let text = StableValue::bytes(text.as_bytes());
+        if self.stable_value(group, key).as_ref() == Some(&text.bytes) {
             return Ok(());
         }
         let mut batch = Batch::new();
-        batch.set_stable(group, REDB_LAYOUT_KEY, &layout)?;
+        batch.set_stable(group, key, &text)?;
         self.write(batch)
     }
 }
@@ -145,7 +145,7 @@ impl Options {
             }
         };
         if let Some(layout) = redb_layout {
-            log.store_redb_layout(group, layout)?;
+            log.store_text(group, REDB_LAYOUT_KEY, layout)?;
         }
         if !old_path.leads_to(fs, dir) {
             log.sync()?;

@@ -6,6 +6,7 @@
 //! An unsynced key stays in memory, and goes into the next batch. So it needs no flush of its own, and
 //! no batch can become durable without it.
 
+mod other_tables;
 mod rows;
 mod transaction;
 mod unwritten;
@@ -16,12 +17,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use self::other_tables::OtherTables;
 use self::transaction::KeyChange;
 pub use self::transaction::{Row, Transaction};
 use self::unwritten::Unwritten;
 use crate::counters::Counters;
 use crate::error::{Error, Refusal};
-use crate::format::{GroupNo, TEXT_MAX, TooLarge, own_key};
+use crate::format::{GroupNo, OTHER_TABLES_KEY, TEXT_MAX, TooLarge, own_key};
 use crate::log::FastLog;
 use crate::options::Options;
 use crate::running::open::RecordsOf;
@@ -72,14 +74,14 @@ impl From<Refusal> for RecordError {
 /// a length, and integers in little-endian order.
 ///
 /// ```
-/// use raftlog_fastlog::{Options, RecordStore, Row, Transaction};
+/// use raftlog_fastlog::{Options, OtherTables, RecordStore, Row, Transaction};
 ///
 /// # fn main() -> Result<(), raftlog_fastlog::RecordError> {
 /// # let dir = std::env::temp_dir().join(format!("fastlog-records-{}", std::process::id()));
 /// # let layout = "";
 /// let old = dir.join("raft.redb");
 /// let new = dir.join("raft.redb.fastlog");
-/// let store = RecordStore::on_disk_replacing(new, old, layout, &Options::default())?;
+/// let store = RecordStore::on_disk_replacing(new, old, layout, OtherTables::Kept, &Options::default())?;
 /// store.set("stable", "current_term", 1_u64.to_le_bytes())?;
 /// store.store_rows([Row::new(1, 1, b"a".to_vec()), Row::new(2, 1, b"b".to_vec())])?;
 ///
@@ -116,20 +118,32 @@ impl RecordStore {
     ///
     /// `redb_layout` is the text that `raftlog inspect --layout` prints for a redb file of the program.
     /// It is stored in the log, and gives the rollback of a new node its tables. If it is empty, that
-    /// rollback needs `--redb-layout`.
+    /// rollback needs `--redb-layout`. `other_tables` is stored too, so that a rollback and a backup find
+    /// the state machine.
     ///
     /// # Errors
     /// As [`FastLog::on_disk_replacing`]. `Unsupported` also for a log that neither this store has
-    /// created nor `raftlog migrate --own-records` has converted, because its keys may have an old vote.
+    /// created nor `raftlog migrate --own-records` has converted, because its keys may have an old vote,
+    /// and for a conversion that has not put the other tables where `other_tables` says.
     pub fn on_disk_replacing(
         dir: impl AsRef<Path>,
         old: impl AsRef<Path>,
         redb_layout: &str,
+        other_tables: OtherTables<'_>,
         options: &Options,
     ) -> Result<RecordStore, RecordError> {
         let fs = Arc::new(OsFs);
         let clock = Arc::new(OsClock);
-        RecordStore::open_replacing(fs, clock, dir.as_ref(), old.as_ref(), redb_layout, options)
+        let dir = dir.as_ref();
+        RecordStore::open_replacing(
+            fs,
+            clock,
+            dir,
+            old.as_ref(),
+            redb_layout,
+            other_tables,
+            options,
+        )
     }
 
     /// Like [`RecordStore::on_disk_replacing`], on another file system and clock, such as simulated ones.
@@ -142,11 +156,20 @@ impl RecordStore {
         dir: &Path,
         old: &Path,
         redb_layout: &str,
+        other_tables: OtherTables<'_>,
         options: &Options,
     ) -> Result<RecordStore, RecordError> {
         let layout = Some(redb_layout).filter(|text| !text.is_empty());
+        let options = match other_tables {
+            OtherTables::Kept => options.clone(),
+            OtherTables::MovedTo(file) => options.beside(file),
+        };
+        let records = RecordsOf::Application;
         let (log, group) =
-            options.open_replacing(fs, clock, dir, old, layout, RecordsOf::Application)?;
+            options.open_replacing(Arc::clone(&fs), clock, dir, old, layout, records)?;
+        other_tables.check(fs.as_ref(), &log, group, dir)?;
+        let record = other_tables.record(fs.as_ref(), dir, old);
+        log.store_text(group, OTHER_TABLES_KEY, &record.to_text())?;
         // The last run may have ended between a deletion and its purge.
         log.purge_in_background()?;
         Ok(RecordStore { log, group, writing: Mutex::default(), unwritten: Mutex::default() })

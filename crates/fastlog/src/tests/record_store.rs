@@ -11,7 +11,7 @@ mod tables;
 
 use super::modes::mode;
 use super::*;
-use crate::{RecordError, RecordStore, Row, Transaction};
+use crate::{OtherTables, RecordError, RecordStore, Row, Transaction};
 use raftlog_vfs::sim::Disk;
 
 const DIR: &str = "/node/raft.redb.fastlog";
@@ -22,7 +22,15 @@ const LEVELS: [Durability; 3] = [Durability::High, Durability::Mid, Durability::
 fn try_open(fs: &SimFs, options: &Options) -> Result<RecordStore, RecordError> {
     let fs = Arc::new(fs.clone());
     let clock = Arc::new(SimClock::new());
-    RecordStore::open_replacing(fs, clock, Path::new(DIR), Path::new(OLD), LAYOUT, options)
+    RecordStore::open_replacing(
+        fs,
+        clock,
+        Path::new(DIR),
+        Path::new(OLD),
+        LAYOUT,
+        OtherTables::Kept,
+        options,
+    )
 }
 
 fn open_store(fs: &SimFs, options: &Options) -> RecordStore {

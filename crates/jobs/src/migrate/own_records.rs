@@ -20,8 +20,8 @@ use crate::store::redb::other_tables::Split;
 use crate::store::target::Target;
 use crate::store::{Format, RedbFormat, StoreError};
 
+pub(super) use state_file::obstacle_after_compaction;
 use state_file::{loss_with_file, loss_without_file};
-pub(super) use state_file::{obstacle_after_compaction, unrecorded_state};
 
 /// What to do with a FastLog that was converted without own records.
 pub(crate) const CONVERT_AGAIN: &str = "return to redb with `revert`, or with `rollback` \

@@ -7,6 +7,7 @@ use crate::api::{Level, RedbSchema, Store, StoreError};
 use crate::app_files::check_redb_pages;
 use crate::codec::ValueCodec;
 use crate::formats::embedded::{GroupLayout, StoreKind, last_index};
+use crate::formats::redb::described::own_records::has_own_records;
 use crate::formats::redb::holds_log;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{
@@ -255,9 +256,15 @@ pub fn purged_up_to(group: &LogState) -> Option<LogIndex> {
     if let Some(mark) = group.compacted {
         return Some(mark.index);
     }
-    let snapshot = group.snapshot_id()?.index;
+    let snapshot = group.snapshot_id().map(|id| id.index);
     let before_first = group.bounds.map(|bounds| LogIndex(bounds.first().0.saturating_sub(1)));
-    let purged = before_first.map_or(snapshot, |index| index.min(snapshot));
+    let purged = if has_own_records(group) {
+        // The application need not record its deletions.
+        before_first.or(snapshot.max(group.hard.commit))?
+    } else {
+        let snapshot = snapshot?;
+        before_first.map_or(snapshot, |index| index.min(snapshot))
+    };
     // A new cluster on raft-rs begins with a snapshot of entry 1, which has only its members.
     (purged.0 > 1).then_some(purged)
 }
@@ -268,8 +275,7 @@ pub(super) fn codec_of(group: &LogState) -> ValueCodec {
 
 /// The entry before the first one, if the application had deleted entries without recording that.
 fn purged_without_mark(group: &LogState) -> Option<LogIndex> {
-    let note = RedbNote::read(&group.note);
-    if note.own_records.is_none() && !note.was_purged_without_mark(group) {
+    if !RedbNote::read(&group.note).was_purged_without_mark(group) {
         return None;
     }
     // A new cluster on raft-rs has no entry 1.

@@ -48,7 +48,10 @@ fn every_other_call_refuses_the_log_of_the_store_also_after_a_purge() {
     let node = tempfile::tempdir().expect("a directory");
     let dir = node.path().join("raft.redb.fastlog");
     let old = node.path().join("raft.redb");
-    let open = || RecordStore::on_disk_replacing(&dir, &old, LAYOUT, &options()).expect("opens");
+    let open = || {
+        RecordStore::on_disk_replacing(&dir, &old, LAYOUT, OtherTables::Kept, &options())
+            .expect("opens")
+    };
     drop(open());
     assert_engine_refuses(&dir, &old);
 

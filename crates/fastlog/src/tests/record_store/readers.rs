@@ -77,8 +77,15 @@ fn a_reader_beside_a_writer_sees_whole_transactions_and_every_returned_call() {
         let options = Options { stepping: Stepping::Thread, ..options };
         let fs = Arc::new(SimFs::new(Profile::StrictPosix));
         let clock = Arc::new(OsClock);
-        let store =
-            RecordStore::open_replacing(fs, clock, Path::new(DIR), Path::new(OLD), "", &options);
+        let store = RecordStore::open_replacing(
+            fs,
+            clock,
+            Path::new(DIR),
+            Path::new(OLD),
+            "",
+            OtherTables::Kept,
+            &options,
+        );
         let store = store.expect("opens");
         let returned_term = AtomicU64::new(0);
         std::thread::scope(|scope| {

@@ -1,7 +1,8 @@
 //! Finds the state machine that the rollback of a log with own records needs, or says what is lost.
 //!
-//! Only a conversion with `--other-tables-to` records that file. On any other node, the FastLog build may
-//! still keep tables of the log's redb file in a file of their own, so the node's redb files are examined.
+//! A conversion with `--other-tables-to` records that file, and so does each start of the application. If
+//! neither has, the node's redb files are examined all the same, because the application may have made a
+//! wrong declaration. That can only refuse a rollback.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +15,7 @@ use crate::store::Input;
 use crate::store::embedded::{Instructions, Obstacle, Onset, RollbackRoute, StoreKind};
 use crate::store::open::app_files::{kind_of_store, why_outdated};
 use crate::store::redb::described::LogLayout;
-use crate::store::redb::described::own_records::{Neighbour, OwnRollback, state_with_own_records};
+use crate::store::redb::described::own_records::{OwnRollback, state_with_own_records};
 use crate::store::redb::other_tables::{StateFile, Whereabouts, applied, whereabouts};
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::target::placeholder::Placeholder;
@@ -51,7 +52,7 @@ pub(super) fn loss_without_file(
 ) -> Option<ExplainedLoss> {
     let reason = if has_moved_tables(state) {
         why_missing(state)?
-    } else if let Some((file, _)) = related_files(fs, source, rollback).first() {
+    } else if let Some(file) = related_file(fs, source, rollback) {
         format!("{} has rows of a table that the redb build keeps with its log", file.display())
     } else if depends_on_state_machine(state) {
         why_absent(state, rollback)?
@@ -81,7 +82,7 @@ fn why_absent(state: &LogState, rollback: &OwnRollback<'_>) -> Option<String> {
     let table = rollback.absent_table().filter(|_| whereabouts(state).is_none())?;
     Some(format!(
         "the layout lists {table:?} under `other_tables`, but this log has no row of any such table, so \
-         the application may keep them in a separate file. If they are empty, list them under \
+         the application may keep them in a file that it has not declared. If they are empty, list them under \
          `empty_tables`"
     ))
 }
@@ -93,10 +94,13 @@ pub(in crate::migrate) fn obstacle_after_compaction(
     request: &Request,
     opened: Input<'_>,
 ) -> Option<Obstacle> {
-    let (state, rollback) = unsplit_rollback(request, opened)?;
+    let state = state_with_own_records(opened.store).filter(|state| !has_moved_tables(state))?;
+    let instructions =
+        Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
+    let rollback = plan_rollback(Source::of(opened), &instructions, None).ok()??;
     let cause = why_absent(&state, &rollback)?;
     let is_judged_now = depends_on_state_machine(&state)
-        || !related_files(fs, Source::of(opened), &rollback).is_empty();
+        || related_file(fs, Source::of(opened), &rollback).is_some();
     if is_judged_now {
         return None;
     }
@@ -105,40 +109,10 @@ pub(in crate::migrate) fn obstacle_after_compaction(
     Some(Obstacle { onset: Onset::Compaction, ..obstacle })
 }
 
-/// The only file in the node that has tables of the log's redb file, if no conversion has recorded one.
-pub(in crate::migrate) fn unrecorded_state(
-    fs: &dyn Fs,
-    request: &Request,
-    opened: Input<'_>,
-) -> Option<PathBuf> {
-    let (_, rollback) = unsplit_rollback(request, opened)?;
-    let source = Source::of(opened);
-    let [(file, role)] = <[_; 1]>::try_from(related_files(fs, source, &rollback)).ok()?;
-    // Beside the log of another shard, the file may be that shard's.
-    let is_only_log = Placeholder::all_in(fs, parent_of(source.path)).len() <= 1;
-    (role == Neighbour::StateFile && is_only_log).then_some(file)
-}
-
-/// `None` unless the `opened` log has own records, and no conversion has moved any of its tables.
-fn unsplit_rollback<'s>(
-    request: &Request,
-    opened: Input<'s>,
-) -> Option<(LogState, OwnRollback<'s>)> {
-    let state = state_with_own_records(opened.store).filter(|state| !has_moved_tables(state))?;
-    let instructions =
-        Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
-    let rollback = plan_rollback(Source::of(opened), &instructions, None).ok()??;
-    Some((state, rollback))
-}
-
-/// The redb files that have rows for the rollback, in the log's directory and in the folders directly below.
-fn related_files(
-    fs: &dyn Fs,
-    source: Source<'_>,
-    rollback: &OwnRollback<'_>,
-) -> Vec<(PathBuf, Neighbour)> {
+/// A redb file that has rows for the rollback, in the log's directory or in a folder directly below.
+fn related_file(fs: &dyn Fs, source: Source<'_>, rollback: &OwnRollback<'_>) -> Option<PathBuf> {
     if !rollback.has_other_tables() {
-        return Vec::new();
+        return None;
     }
     let mut paths = Vec::new();
     for path in fs.list(parent_of(source.path)).unwrap_or_default() {
@@ -150,12 +124,6 @@ fn related_files(
             Ok(inside) => paths.extend(inside),
         }
     }
-    let mut files = Vec::new();
-    for path in paths.into_iter().filter(|path| kind_of_store(fs, path) == Some(StoreKind::Redb)) {
-        let role = rollback.role_of(fs, &path);
-        if role != Neighbour::Unrelated {
-            files.push((path, role));
-        }
-    }
-    files
+    paths.retain(|path| kind_of_store(fs, path) == Some(StoreKind::Redb));
+    paths.into_iter().find(|path| rollback.may_need(fs, path))
 }

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::migrate::loss::ExplainedLoss;
-use crate::migrate::{Error, LossName, OtherTables, Request, own_records};
+use crate::migrate::{Error, LossName, OtherTables, Request};
 use crate::store::embedded::StoreKind;
 use crate::store::open::app_files::{
     AppFiles, continues_state, file_format, has_other_data, is_damaged_redb, is_same_place,
@@ -25,9 +25,6 @@ pub(crate) fn recorded_state(fs: &dyn Fs, request: &Request, source: Input<'_>) 
         request.group.is_some() || request.allow_loss.contains(&LossName::StateMachine);
     if request.to != Format::Redb || wants_only_log {
         return None;
-    }
-    if let Some(file) = own_records::unrecorded_state(fs, request, source) {
-        return Some(file);
     }
     let state = source.app_files(fs)?.state?;
     if !state.is_split || !state.is_certain || state.is_of_original {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::formats::embedded::GroupLayout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::Whereabouts;
-use crate::io::paths::{absolute, in_resolved_dir, resolved};
+use crate::io::paths::{absolute, spelled_like};
 use raftlog_model::{IndexRange, LogIndex, LogState};
 use raftlog_vfs::{Fs, parent_of};
 
@@ -70,13 +70,7 @@ impl NodeRecord {
         state: Option<&Path>,
     ) -> NodeRecord {
         let fastlog = absolute(fs, fastlog);
-        let dir = parent_of(&fastlog);
-        let real_dir = resolved(fs, dir);
-        // Files that move with the FastLog must be spelled with the same links.
-        let spell = |path: &Path| match in_resolved_dir(fs, path).strip_prefix(&real_dir) {
-            Ok(below) => as_text(&dir.join(below)),
-            Err(_) => as_text(&absolute(fs, path)),
-        };
+        let spell = |path: &Path| as_text(&spelled_like(fs, &fastlog, path));
         NodeRecord {
             fastlog: as_text(&fastlog),
             old_log: old_log.map(spell),

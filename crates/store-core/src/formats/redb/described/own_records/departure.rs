@@ -29,7 +29,7 @@ use crate::formats::redb::schemas;
 use crate::formats::redb::search::Log;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::types::TableTypes;
-use raftlog_fastlog::format::{OWN_RECORDS_SCHEMA, TEXT_MAX};
+use raftlog_fastlog::format::{OWN_RECORDS_SCHEMA, TEXT_MAX, TablesRecord};
 use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Severity, StableMap};
 use raftlog_vfs::Fs;
 
@@ -203,8 +203,13 @@ impl<'t> Tables<'t> {
     /// The state of the FastLog with these `stable` keys.
     fn state(&self, stable: StableMap, is_split: bool) -> LogState {
         let tables = self.own.iter().map(|table| (table.name.clone(), TableTypes::of(table)));
-        let tables = BTreeMap::from_iter(tables);
+        let mut tables = BTreeMap::from_iter(tables);
         let mut description = self.log.certain_description();
+        // A node that has only voted may not have created this table yet.
+        let of_entries = &description.layout.log.table;
+        if let Some(types) = description.types.get(of_entries) {
+            tables.entry(of_entries.clone()).or_insert_with(|| types.clone());
+        }
         description.types = tables.clone();
         description.types.retain(|name, _| description.layout.has_table(name));
         let group = self.log.found().groups.get(&GroupId::Unnamed).cloned().unwrap_or_default();
@@ -214,17 +219,25 @@ impl<'t> Tables<'t> {
 
         let format = self.source.file_layout().format;
         let mut note = RedbNote::default().with_format(schemas::described(true), format);
-        note.own_records =
-            Some(OldFile { description: Some(description), may_be_bincode, tables, stamp });
+        let mut tables_record = None;
         if is_split {
+            tables_record = Some(TablesRecord::ConvertedSplit);
             let with_rows = self.others.iter().filter(|table| table.definition.rows > 0);
             let names = with_rows.map(|table| table.name.clone());
             note.other_tables = Some(Whereabouts::SplitOff);
             note.split_tables = names.take(SPLIT_NAMES_MAX).collect();
             note.split_was_empty = note.split_tables.is_empty();
         } else if self.others.is_empty() {
+            tables_record = Some(TablesRecord::ConvertedWhole);
             note.other_tables = Some(Whereabouts::NoneExisted);
         }
+        note.own_records = Some(OldFile {
+            description: Some(description),
+            may_be_bincode,
+            tables,
+            stamp,
+            tables_record: tables_record.as_ref().map(TablesRecord::to_text),
+        });
         as_read(LogState {
             stable,
             bounds: group.rows.map(|rows| rows.span.range),

@@ -32,7 +32,7 @@ pub use departure::{Departure, KEY_BYTES_MAX, is_unchanged_source};
 pub use keys::OwnKeys;
 pub use reading::{as_read, as_stored, cannot_read_vote};
 pub(in crate::formats) use reading::{layout_of_entries, note_about_unread_vote};
-pub use rollback::{Neighbour, OwnRollback};
+pub use rollback::OwnRollback;
 pub use rows::as_keys_of;
 pub(crate) use rows::table_digests;
 
@@ -52,6 +52,10 @@ pub struct OldFile {
     /// A digest of the checksums of all tables.
     #[serde(skip_serializing_if = "Option::is_none")]
     stamp: Option<String>,
+    /// The value of the key `raftlog.other-tables`. It is here only while the log is read, so that no
+    /// comparison of keys sees it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tables_record: Option<String>,
 }
 
 /// Whether the group with this `state`, as a reader shows it, has the application's own records.

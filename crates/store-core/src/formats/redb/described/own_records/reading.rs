@@ -6,13 +6,14 @@
 //! | a key that the layout lists | by its table and its bytes | by its name in the layout |
 //! | HardState, compaction | none, or the engine's own | what the keys say |
 //! | the layout in the note | none | the fields that are certain, and that fit the keys |
+//! | where the other tables are | a key that the application writes | the record of the node, in the note |
 //!
 //! So a reader treats the log like the redb file that it came from.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::api::Store;
-use crate::formats::embedded::entry_at;
+use crate::formats::embedded::{NodeRecord, entry_at};
 use crate::formats::redb::described::fit::{Ends, misfits};
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
 #[cfg(feature = "layout-text")]
@@ -21,21 +22,24 @@ use crate::formats::redb::described::reading::Reading;
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
 use crate::formats::redb::described::rollback::Returning;
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::LAYOUT_KEY;
-use raftlog_fastlog::format::{OWN_RECORDS_SCHEMA, own_key};
-use raftlog_model::{Code, Finding, GroupId, LogState, Severity, StableMap};
+use crate::formats::redb::other_tables::{LAYOUT_KEY, Whereabouts};
+use raftlog_fastlog::format::{OTHER_TABLES_KEY, OWN_RECORDS_SCHEMA, TablesRecord, own_key};
+use raftlog_model::{Code, Finding, GroupId, LogState, Severity, StableMap, StableValue};
 
 /// Precedes a stored key that has the name which the layout gives to another row, as the integer keys 48
 /// and 0 do: the byte of the first is the digit of the second. No stored key begins with this byte.
 const DISPLACED: u8 = 0xfe;
 
 /// The `stored` state of a group as its readers see it. Any other group's state is returned as it is.
-pub fn as_read(stored: LogState) -> LogState {
+pub fn as_read(mut stored: LogState) -> LogState {
     if stored.schema.as_deref() != Some(OWN_RECORDS_SCHEMA) {
         return stored;
     }
     let mut note = RedbNote::read(&stored.note);
     let old_file = note.own_records.get_or_insert_default().clone();
+    if let Some(record) = stored.stable.remove(OTHER_TABLES_KEY) {
+        adopt_tables_record(&mut note, &record.bytes);
+    }
     let supplied = supplied_layouts(&note, &stored.stable).into_iter().find_map(Result::ok);
     let may_be_bincode = old_file.may_be_bincode && supplied.is_none();
     let schema = Some(SCHEMA_NAME.to_owned());
@@ -55,14 +59,45 @@ pub fn as_read(stored: LogState) -> LogState {
     LogState { note: note.write(), ..state }
 }
 
+/// What the application has declared at its last start replaces what the conversion has noted.
+fn adopt_tables_record(note: &mut RedbNote, record: &[u8]) {
+    let text = String::from_utf8_lossy(record).into_owned();
+    note.own_records.get_or_insert_default().tables_record = Some(text);
+    match TablesRecord::parse(record) {
+        Some(TablesRecord::Moved { fastlog, old_log, state }) => {
+            let node = NodeRecord {
+                fastlog,
+                old_log: Some(old_log),
+                state: Some(state),
+                is_state_declared: true,
+                has_placeholder: true,
+                ..note.node.take().unwrap_or_default()
+            };
+            note.other_tables = Some(Whereabouts::SplitOff);
+            node.put_in(note);
+        }
+        Some(TablesRecord::Kept) if note.other_tables == Some(Whereabouts::SplitOff) => {
+            note.other_tables = Some(Whereabouts::NoneExisted);
+            note.other_tables_file = None;
+            if let Some(node) = &mut note.node {
+                node.state = None;
+                node.is_state_declared = false;
+            }
+        }
+        _ => {}
+    }
+}
+
 /// The inverse of [`as_read`].
 ///
 /// # Errors
 /// What is wrong, if the caller has changed the HardState without changing the keys.
 pub fn as_stored(read: &LogState) -> Result<LogState, &'static str> {
     let mut note = RedbNote::read(&read.note);
-    if note.own_records.is_none() {
-        return Ok(read.clone());
+    let Some(old_file) = &mut note.own_records else { return Ok(read.clone()) };
+    let mut stable = stored_keys(read);
+    if let Some(record) = old_file.tables_record.take() {
+        stable.insert(OTHER_TABLES_KEY.to_vec(), StableValue::bytes(record.as_bytes()));
     }
     let description = note.described.take();
     let in_keys = description.as_ref().map(|it| it.records(&read.stable).hard_state());
@@ -71,7 +106,7 @@ pub fn as_stored(read: &LogState) -> Result<LogState, &'static str> {
             application's own records");
     }
     Ok(LogState {
-        stable: stored_keys(read),
+        stable,
         bounds: read.bounds,
         schema: Some(OWN_RECORDS_SCHEMA.to_owned()),
         note: note.write(),

@@ -50,17 +50,6 @@ pub struct OwnRollback<'s> {
     is_unconfirmed: bool,
 }
 
-/// What a redb file in the node is to the rollback.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Neighbour {
-    /// It has no row that belongs into the rollback's target.
-    Unrelated,
-    /// All its rows belong to tables that the redb build has in the file of its log.
-    StateFile,
-    /// It has such rows, but also tables that the log's file has never shown.
-    Doubtful,
-}
-
 impl<'s> OwnRollback<'s> {
     /// Makes every check of the rollback of `store`, which is at `path` and has this `state`, except that
     /// it reads only the first and the last entry. `format` replaces the file format of the old file.
@@ -214,23 +203,20 @@ impl<'s> OwnRollback<'s> {
         self.absent_table.as_deref()
     }
 
-    /// What the redb file at `path` is to this rollback. It takes no lock.
-    pub fn role_of(&self, fs: &dyn Fs, path: &Path) -> Neighbour {
-        let Ok(file) = RedbFile::open(fs, path) else { return Neighbour::Unrelated };
+    /// Whether the redb file at `path` has rows that may belong into the target. It takes no lock.
+    pub fn may_need(&self, fs: &dyn Fs, path: &Path) -> bool {
+        let Ok(file) = RedbFile::open(fs, path) else { return false };
         let with_rows = file.tables.iter().filter(|table| table.definition.rows > 0);
         let names = Vec::from_iter(with_rows.map(|table| &table.name));
         let shared = Vec::from_iter(names.iter().filter(|name| self.other_tables.contains(**name)));
         let is_log = names.contains(&&self.entries.layout.log.table);
         if shared.is_empty() || is_log {
-            Neighbour::Unrelated
-        } else if names.iter().all(|name| self.tables.contains_key(*name)) {
-            Neighbour::StateFile
-        } else if shared.iter().all(|name| self.has_keys_in(name)) {
-            // Two files of the redb build may each have a table such as `meta`.
-            Neighbour::Unrelated
-        } else {
-            Neighbour::Doubtful
+            return false;
         }
+        let has_own_tables = names.iter().any(|name| !self.tables.contains_key(*name));
+        // Two files of the redb build may each have a table such as `meta`.
+        let is_second_file = has_own_tables && shared.iter().all(|name| self.has_keys_in(name));
+        !is_second_file
     }
 
     /// Whether the application's redb file has tables that a file of the state machine could have now.
