@@ -73,7 +73,7 @@ const ARCHITECTURE: [(&str, Layers); 6] = [
             &["support"],
             &["limits"],
             &["paths"],
-            &["placeholder"],
+            &["node_record", "placeholder"],
             &["archive", "neighbours"],
             &["counters", "options"],
             &["files"],

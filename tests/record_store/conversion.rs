@@ -176,9 +176,12 @@ fn several_groups_and_other_formats_are_refused() {
 #[test]
 fn a_node_that_has_voted_before_its_first_entry_converts_with_the_layout_of_a_peer() {
     let node = Node::joining();
+    fs::write(node.path("raft.layout"), node.out("inspect k3 --layout")).unwrap();
+    node.write_redb(REDB_FILE, "stable", &[("hard_state", LATER_VOTE.as_bytes())]);
+    node.says("verify node --redb-layout raft.layout", REFUSED, &["\"logs\""]);
+
     let vote = br#"{"term":1,"vote":2,"commit":0}"#;
     node.write_redb(REDB_FILE, "stable", &[("hard_state", vote)]);
-    fs::write(node.path("raft.layout"), node.out("inspect k3 --layout")).unwrap();
     node.out(&format!("{CONVERT} --redb-layout raft.layout"));
     node.with_store(|store| {
         assert_eq!(store.get("stable", "hard_state").as_deref(), Some(&vote[..]));

@@ -140,20 +140,78 @@ fn the_first_start_must_agree_with_the_conversion() {
     node.says("rollback node", 0, &["machine.redb: 1 table (kv) with 1 row"]);
 }
 
-#[test]
-fn a_later_build_may_move_its_tables_back_into_keys() {
-    let mut node = Node::on_redb("k3").with_state_in(STATE_FILE);
+/// A converted node that has run with its state machine in [`STATE_FILE`], and is compacted up to entry 150.
+fn split_node() -> Node {
+    let node = Node::on_redb("k3").with_state_in(STATE_FILE);
     node.write_redb(REDB_FILE, "kv", &[("a", b"1")]);
-    node.write_redb("k3/raft.redb", "kv", &[("a", b"2")]);
-    let layout = node.out("inspect node --layout");
     node.out(&format!("{CONVERT} --other-tables-to {STATE_FILE}"));
+    node.with_store(|store| store.delete_rows(..=150).unwrap());
+    node
+}
+
+#[test]
+fn a_later_start_cannot_leave_the_state_machine_behind() {
+    let mut node = split_node();
+    node.write_redb("node/new.redb", "kv", &[]);
+    for wrong in [None, Some("node/new.redb"), Some("node/missing.redb")] {
+        node.state_file = wrong;
+        assert!(node.start("").is_err(), "{wrong:?}");
+    }
+    std::fs::rename(node.path(STATE_FILE), node.path("node/new.redb")).unwrap();
+    node.state_file = Some(STATE_FILE);
+    assert!(node.start("").is_err());
+    node.state_file = Some("node/new.redb");
     node.with_store(|_| {});
-    node.state_file = None;
-    node.with_layout(&layout, |store| store.set("kv", "a", "2").unwrap());
-    node.says("rollback node", REFUSED, &["state.redb"]);
+    node.says("rollback node", 0, &["new.redb: 1 table (kv) with 1 row"]);
+
+    let mut node = Node::converted("k3");
+    node.with_store(|_| {});
+    node.state_file = Some(STATE_FILE);
+    assert!(node.start("").is_err());
+}
+
+#[test]
+fn a_state_file_that_was_created_anew_is_not_merged() {
+    let node = split_node();
     std::fs::remove_file(node.path(STATE_FILE)).unwrap();
+    node.write_redb(STATE_FILE, "kv", &[]);
+    node.says("inspect node", 0, &["is refused"]);
+    node.says("rollback node", REFUSED, &["has no rows"]);
+}
+
+#[test]
+fn the_layout_shows_the_age_of_a_state_file() {
+    let node = Node::on_redb("k3").with_state_in(STATE_FILE);
+    node.write_redb(REDB_FILE, "sm_meta", &[("applied", b"198")]);
+    node.out(&format!("{CONVERT} --other-tables-to {STATE_FILE}"));
+    node.with_store(|store| {
+        store.set("stable", "hard_state", LATER_VOTE).unwrap();
+        append(store, 201..=220, 5);
+        store.delete_rows(..=210).unwrap();
+    });
+    node.says("verify node", 3, &["R118"]);
+    node.says("rollback node", REFUSED, &["stale-state-machine"]);
+    node.write_redb(STATE_FILE, "sm_meta", &[("applied", b"215")]);
     node.out("rollback node");
-    node.assert_same_as("k3/raft.redb");
+}
+
+#[test]
+fn a_new_node_whose_log_is_complete_needs_no_state_file_yet() {
+    let node = Node::joining().with_state_in(STATE_FILE);
+    node.with_layout(&node.out("inspect k3 --layout"), |store| append(store, 1..=20, 5));
+    node.out("rollback node");
+}
+
+#[test]
+fn a_declared_file_of_which_the_layout_knows_nothing_is_merged_only_on_request() {
+    let node = Node::joining().with_state_in(STATE_FILE);
+    node.with_layout(&node.out("inspect k3 --layout"), |store| append(store, 1..=20, 5));
+    node.write_redb(STATE_FILE, "kv", &[("a", b"1")]);
+    node.says("rollback node", REFUSED, &["lists none of its tables"]);
+    node.out(&format!("rollback node --other-tables-from {STATE_FILE} --dry-run"));
+    node.json("rollback node --allow-loss state-machine");
+    node.says("inspect node", 0, &["Raft log in redb"]);
+    assert!(node.path(STATE_FILE).exists());
 }
 
 #[test]

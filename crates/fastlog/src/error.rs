@@ -269,8 +269,8 @@ pub enum Refusal {
     #[error(
         "expected no other Raft log beside a new log, found the redb file or placeholder {}. With an \
          empty log the node could vote twice. If that file is this node's log, correct the path, or \
-         convert it with `raftlog migrate DIR --to fastlog --in-place`. If it is unrelated, allow that \
-         file with `Options::beside`, or all such files with `Options::beside_other_logs`",
+         convert it with `raftlog migrate DIR --to fastlog --in-place`, and --own-records for a \
+         `RecordStore`. If it is unrelated, allow that file with `Options::beside`, or all such files with `Options::beside_other_logs`",
         found.display()
     )]
     OtherLog {

@@ -32,9 +32,7 @@ pub(crate) use frame::records_of_checked;
 pub use frame::{Found, Frame, FrameType, seal_frame};
 pub(crate) use gap::Gap;
 #[doc(hidden)]
-#[doc(hidden)]
-pub use own_records::{OTHER_TABLES_KEY, TablesRecord};
-pub use own_records::{OWN_RECORDS_SCHEMA, own_key, split_own_key};
+pub use own_records::{OTHER_TABLES_KEY, OWN_RECORDS_SCHEMA, TablesRecord, own_key, split_own_key};
 pub(crate) use place::{FramePlace, Point};
 pub(crate) use sector::NewerField;
 pub use sector::Settings;

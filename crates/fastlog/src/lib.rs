@@ -47,6 +47,7 @@ pub mod format;
 pub mod limits;
 mod log;
 mod neighbours;
+mod node_record;
 mod options;
 #[doc(hidden)]
 pub mod paths;

@@ -119,12 +119,12 @@ impl RecordStore {
     /// `redb_layout` is the text that `raftlog inspect --layout` prints for a redb file of the program.
     /// It is stored in the log, and gives the rollback of a new node its tables. If it is empty, that
     /// rollback needs `--redb-layout`. `other_tables` is stored too, so that a rollback and a backup find
-    /// the state machine.
+    /// the state machine. Open the store before the state machine, which would create a missing file.
     ///
     /// # Errors
     /// As [`FastLog::on_disk_replacing`]. `Unsupported` also for a log that neither this store has
     /// created nor `raftlog migrate --own-records` has converted, because its keys may have an old vote,
-    /// and for a conversion that has not put the other tables where `other_tables` says.
+    /// and if the other tables are not where `other_tables` says.
     pub fn on_disk_replacing(
         dir: impl AsRef<Path>,
         old: impl AsRef<Path>,

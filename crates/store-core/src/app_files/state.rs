@@ -1,6 +1,7 @@
 //! The store of an application's state machine, and whether it fits the FastLog.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::api::{Level, RedbSchema, Store, StoreError};
@@ -11,7 +12,8 @@ use crate::formats::redb::described::own_records::has_own_records;
 use crate::formats::redb::holds_log;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{
-    Applied, AppliedKeys, Progress, RedbFile, Whereabouts, has_only_tables_of, lacks_split_tables,
+    Applied, AppliedKeys, Progress, RedbFile, Whereabouts, applied_by_layout, has_only_tables_of,
+    lacks_split_tables,
 };
 use crate::io::files::{bytes_at, has_bytes_at};
 use crate::io::paths::is_same_place;
@@ -303,9 +305,14 @@ fn compare_positions(
         return Ok(groups.iter().find_map(|group| group.purged).map(StateFault::Empty));
     }
     let keys = AppliedKeys::read(file, first.codec)?;
+    let by_layout = match states.first() {
+        Some((_, state)) => applied_by_layout(file, state)?,
+        None => BTreeMap::new(),
+    };
     let has_several = states.len() > 1;
     for group in &groups {
-        let Some(applied) = keys.highest(has_several.then_some(&group.id)) else { continue };
+        let by_name = keys.highest(has_several.then_some(&group.id));
+        let Some(applied) = by_name.or(by_layout.get(&group.id)) else { continue };
         let Some(index) = applied.index else { continue };
         if let Some(purged) = group.purged.filter(|purged| index < *purged) {
             return Ok(Some(StateFault::Outdated(applied.clone(), purged)));

@@ -13,10 +13,12 @@ use crate::migrate::{LossName, Request, Source};
 use crate::model::{GroupId, LogState};
 use crate::store::Input;
 use crate::store::embedded::{Instructions, Obstacle, Onset, RollbackRoute, StoreKind};
-use crate::store::open::app_files::{kind_of_store, why_outdated};
+use crate::store::open::app_files::{AppFiles, has_no_rows, kind_of_store, why_outdated};
 use crate::store::redb::described::LogLayout;
 use crate::store::redb::described::own_records::{OwnRollback, state_with_own_records};
-use crate::store::redb::other_tables::{StateFile, Whereabouts, applied, whereabouts};
+use crate::store::redb::other_tables::{
+    StateFile, Whereabouts, applied, was_split_empty, whereabouts,
+};
 use crate::store::target::CHANGES_FOLDER;
 use crate::store::target::placeholder::Placeholder;
 use crate::vfs::{Fs, parent_of};
@@ -39,6 +41,10 @@ pub(super) fn loss_with_file(
         );
         return Some(ExplainedLoss::once(LossName::StateMachine, reason));
     }
+    if depends_on_state_machine(state) && has_no_rows(fs, path) && !was_split_empty(state) {
+        let reason = format!("{shown} has no rows, although the log is compacted");
+        return Some(ExplainedLoss::once(LossName::StateMachine, reason));
+    }
     let why = why_outdated(fs, path, &[(GroupId::Unnamed, state.clone())])?;
     Some(ExplainedLoss::once(LossName::StaleStateMachine, format!("{shown} {why}")))
 }
@@ -50,7 +56,10 @@ pub(super) fn loss_without_file(
     state: &LogState,
     rollback: &OwnRollback<'_>,
 ) -> Option<ExplainedLoss> {
-    let reason = if has_moved_tables(state) {
+    let declared = declared_file(fs, source, state).filter(|_| rollback.is_unconfirmed());
+    let reason = if let Some(file) = declared {
+        why_declared_file_counts(fs, &file, state, rollback)?
+    } else if has_moved_tables(state) {
         why_missing(state)?
     } else if let Some(file) = related_file(fs, source, rollback) {
         format!("{} has rows of a table that the redb build keeps with its log", file.display())
@@ -60,6 +69,48 @@ pub(super) fn loss_without_file(
         return None;
     };
     Some(ExplainedLoss::once(LossName::StateMachine, reason))
+}
+
+fn declared_file(fs: &dyn Fs, source: Source<'_>, state: &LogState) -> Option<PathBuf> {
+    AppFiles::read(fs, state, source.path, parent_of(source.path)).state?.path
+}
+
+/// Why a node that has joined on FastLog cannot do without the `file` that it has declared.
+fn why_declared_file_counts(
+    fs: &dyn Fs,
+    file: &Path,
+    state: &LogState,
+    rollback: &OwnRollback<'_>,
+) -> Option<String> {
+    let is_created = fs.metadata(file).is_ok();
+    if !is_created && !depends_on_state_machine(state) {
+        return None;
+    }
+    if !rollback.is_stranger(fs, file) {
+        return why_missing(state);
+    }
+    Some(format!(
+        "the application has declared {} for its other tables, but the layout lists none of its tables. If \
+         the redb build has that file too, nothing is lost without it",
+        file.display()
+    ))
+}
+
+/// Whether a new node has declared a `file` that the layout does not show to belong into the log's file.
+pub(in crate::migrate) fn is_unconfirmed_state(
+    fs: &dyn Fs,
+    request: &Request,
+    opened: Input<'_>,
+    file: &Path,
+) -> bool {
+    let rollback = rollback_without_file(request, opened);
+    rollback.is_some_and(|rollback| rollback.is_unconfirmed() && rollback.is_stranger(fs, file))
+}
+
+fn rollback_without_file<'s>(request: &Request, opened: Input<'s>) -> Option<OwnRollback<'s>> {
+    let instructions =
+        Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
+    plan_rollback(Source::of(opened), &instructions, None).ok()?
 }
 
 /// Whether the conversion has split off some tables, or has left them behind.
@@ -95,9 +146,7 @@ pub(in crate::migrate) fn obstacle_after_compaction(
     opened: Input<'_>,
 ) -> Option<Obstacle> {
     let state = state_with_own_records(opened.store).filter(|state| !has_moved_tables(state))?;
-    let instructions =
-        Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
-    let rollback = plan_rollback(Source::of(opened), &instructions, None).ok()??;
+    let rollback = rollback_without_file(request, opened)?;
     let cause = why_absent(&state, &rollback)?;
     let is_judged_now = depends_on_state_machine(&state)
         || related_file(fs, Source::of(opened), &rollback).is_some();

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::migrate::loss::ExplainedLoss;
-use crate::migrate::{Error, LossName, OtherTables, Request};
+use crate::migrate::{Error, LossName, OtherTables, Request, own_records};
 use crate::store::embedded::StoreKind;
 use crate::store::open::app_files::{
     AppFiles, continues_state, file_format, has_other_data, is_damaged_redb, is_same_place,
@@ -31,6 +31,9 @@ pub(crate) fn recorded_state(fs: &dyn Fs, request: &Request, source: Input<'_>) 
         return None;
     }
     let path = state.existing(fs)?;
+    if own_records::is_unconfirmed_state(fs, request, source, path) {
+        return None;
+    }
     let format = file_format(fs, path)?;
     let has_wanted_format =
         request.redb_format.is_none_or(|wanted| wanted.number() == format.number());

@@ -37,13 +37,13 @@ pub use first_keys::first_keys;
 pub use join::Join;
 #[doc(hidden)]
 pub use keep::Keep;
-#[doc(hidden)]
-pub use keys::LAYOUT_KEY;
 pub(crate) use keys::RESTART_KEY;
 pub use keys::{
     Applied, Whereabouts, after_split, applied, has_other_tables, is_log_key, other_keys,
     set_whereabouts, whereabouts, without_other_keys,
 };
+#[doc(hidden)]
+pub use keys::{LAYOUT_KEY, was_split_empty};
 #[doc(hidden)]
 pub use log_marks::MarkKey;
 
@@ -59,7 +59,7 @@ pub(in crate::formats::redb) use {
     applied::fault_if_behind, file::tree_rows, intact::IntactTables, kept::KeptTables,
 };
 pub(crate) use {
-    applied::{AppliedKeys, Row},
+    applied::{AppliedKeys, Row, applied_by_layout},
     file::RedbFile,
     ids::{add_ids_of_file, add_ids_of_state},
     keys::{is_key_of_raftlog, is_vote_key, origin_of, record_ends},

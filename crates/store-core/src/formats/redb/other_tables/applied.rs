@@ -1,7 +1,10 @@
 //! How far the state machine in a log's own file has applied that log.
 
+use std::collections::BTreeMap;
+
 use crate::api::{StoreError, indexes};
 use crate::codec::ValueCodec;
+use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::other_tables::RedbFile;
 use crate::formats::redb::other_tables::keys::{Applied, applied, applied_in_row, claim_in_row};
 use crate::formats::redb::page_reader::{Pages, Visit};
@@ -184,6 +187,16 @@ impl AppliedKeys {
         let own = self.0.iter().filter(|(table, _)| name.is_none_or(|name| has_word(table, name)));
         own.map(|(_, applied)| applied).max_by_key(|applied| applied.index)
     }
+}
+
+/// The applied index of each group in the `file` of a state machine, if the layout of a group with this `state`
+/// has a field for it.
+pub(crate) fn applied_by_layout(
+    file: &RedbFile,
+    state: &LogState,
+) -> Result<BTreeMap<GroupId, Applied>, StoreError> {
+    let Some(description) = RecordedLayout::of(state) else { return Ok(BTreeMap::new()) };
+    description.applied_in_file(&file.pages, &file.tables)
 }
 
 /// Whether `word` is in `name`, and not as a part of a longer word or number.

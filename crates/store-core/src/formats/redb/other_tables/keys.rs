@@ -221,6 +221,11 @@ pub fn whereabouts(state: &LogState) -> Option<Whereabouts> {
     RedbNote::read(&state.note).other_tables
 }
 
+/// Whether a split has found no row to move, so that the application may keep its state elsewhere.
+pub fn was_split_empty(state: &LogState) -> bool {
+    RedbNote::read(&state.note).split_was_empty
+}
+
 /// Records what became of the other tables. Does nothing if the log has no redb schema, or has the
 /// note of another format.
 pub fn set_whereabouts(state: &mut LogState, whereabouts: Whereabouts) {

@@ -9,6 +9,7 @@ use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Ro
 use crate::formats::redb::described::recorded::{RecordedLayout, table_names};
 use crate::formats::redb::described::rows::{GroupRows, LogTable, seek, stop_if, visit_rows};
 use crate::formats::redb::described::{VALUE_CHARS_MAX, shortened};
+use crate::formats::redb::other_tables::Applied;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::search::{GROUPS_MAX, too_many_groups};
 use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
@@ -105,6 +106,26 @@ fn refuse_other_order(pages: &Pages, table: &Table, keys: &[KeyPattern]) -> Resu
     ))
 }
 
+impl RecordedLayout {
+    /// The applied index of each group in a file of the state machine that has these `tables`.
+    pub(crate) fn applied_in_file(
+        &self,
+        pages: &Pages,
+        tables: &[Table],
+    ) -> Result<BTreeMap<GroupId, Applied>, StoreError> {
+        let Some(record) = self.layout.record_with(Role::Applied) else {
+            return Ok(BTreeMap::new());
+        };
+        // The other tables may be large.
+        let names = table_names(&record.table);
+        let tables =
+            Vec::from_iter(tables.iter().filter(|it| names.group(&it.name).is_some()).cloned());
+        let (wider, groups) = Found::records_in(pages, &tables, self)?;
+        let with_applied = |(id, stable)| Some((id, wider.applied(&stable)?));
+        Ok(groups.into_iter().filter_map(with_applied).collect())
+    }
+}
+
 impl Found {
     /// The records of each group in a file of the state machine, also those in its own tables.
     pub fn records_in(
@@ -159,7 +180,7 @@ impl Found {
     }
 
     /// Reads the file of a node that has voted, but has not yet created its table of entries. `None` unless
-    /// the section `[file]` knows every table of the file, and the file has the current term.
+    /// the section `[file]` knows every table of the file, and the file has a term but names no entry.
     fn before_first_entry(
         pages: &Pages,
         tables: &[Table],
@@ -174,9 +195,14 @@ impl Found {
         types.insert(layout.log.table.clone(), log_types);
         let description = RecordedLayout::new(layout, types);
         let found = Found::by_description(pages, tables, &description)?;
-        let term_of = |group: &Group| description.records(&group.stable).number(Role::CurrentTerm);
-        let has_term = found.groups.values().all(|group| term_of(group).is_some());
-        Ok(has_term.then_some((description, found)))
+        let has_only_voted = |group: &Group| {
+            let records = description.records(&group.stable);
+            let names_entry = |role| records.number(role).is_some_and(|index| index > 0);
+            records.number(Role::CurrentTerm).is_some()
+                && ![Role::Commit, Role::Purged, Role::Snapshot].into_iter().any(names_entry)
+        };
+        let is_before_first_entry = found.groups.values().all(has_only_voted);
+        Ok(is_before_first_entry.then_some((description, found)))
     }
 
     /// Like [`Found::read`], for a file that may lack any of the tables.

@@ -72,7 +72,9 @@ impl<'s> Departure<'s> {
         let Some(source) = source.filter(|_| has_one_group) else {
             let what = "--own-records needs one redb file with a single log, whose tables and keys \
                 name no group";
-            return Err(refused(what, WITHOUT_FLAG));
+            let next_step = "if each log has a file of its own, give the path of one file at a time. \
+                Otherwise convert this log without --own-records";
+            return Err(refused(what, next_step));
         };
         let beside_encoding = match source.log() {
             Log::Described(_) => None,

@@ -63,29 +63,19 @@ pub fn as_read(mut stored: LogState) -> LogState {
 fn adopt_tables_record(note: &mut RedbNote, record: &[u8]) {
     let text = String::from_utf8_lossy(record).into_owned();
     note.own_records.get_or_insert_default().tables_record = Some(text);
-    match TablesRecord::parse(record) {
-        Some(TablesRecord::Moved { fastlog, old_log, state }) => {
-            let node = NodeRecord {
-                fastlog,
-                old_log: Some(old_log),
-                state: Some(state),
-                is_state_declared: true,
-                has_placeholder: true,
-                ..note.node.take().unwrap_or_default()
-            };
-            note.other_tables = Some(Whereabouts::SplitOff);
-            node.put_in(note);
-        }
-        Some(TablesRecord::Kept) if note.other_tables == Some(Whereabouts::SplitOff) => {
-            note.other_tables = Some(Whereabouts::NoneExisted);
-            note.other_tables_file = None;
-            if let Some(node) = &mut note.node {
-                node.state = None;
-                node.is_state_declared = false;
-            }
-        }
-        _ => {}
-    }
+    let Some(TablesRecord::Moved { fastlog, old_log, state }) = TablesRecord::parse(record) else {
+        return;
+    };
+    let node = NodeRecord {
+        fastlog,
+        old_log: Some(old_log),
+        state: Some(state),
+        is_state_declared: true,
+        has_placeholder: true,
+        ..note.node.take().unwrap_or_default()
+    };
+    note.other_tables = Some(Whereabouts::SplitOff);
+    node.put_in(note);
 }
 
 /// The inverse of [`as_read`].

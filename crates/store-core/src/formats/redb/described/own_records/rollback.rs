@@ -219,6 +219,13 @@ impl<'s> OwnRollback<'s> {
         !is_second_file
     }
 
+    /// Whether the redb file at `path` has rows, but no table that the log's own file is known to have.
+    pub fn is_stranger(&self, fs: &dyn Fs, path: &Path) -> bool {
+        let Ok(file) = RedbFile::open(fs, path) else { return false };
+        let has_rows = file.tables.iter().any(|table| table.definition.rows > 0);
+        has_rows && !file.tables.iter().any(|table| self.other_tables.contains(&table.name))
+    }
+
     /// Whether the application's redb file has tables that a file of the state machine could have now.
     pub fn has_other_tables(&self) -> bool {
         !self.other_tables.is_empty()
