@@ -33,16 +33,6 @@ fn a_damaged_state_file_hides_no_later_vote_from_a_restore() {
 }
 
 #[test]
-fn a_new_node_needs_its_state_machine_once_its_log_is_compacted() {
-    for last_deleted in [10, 20] {
-        let node = joined_node();
-        node.says("inspect node", 0, &["after a compaction", "--other-tables-from"]);
-        node.with_store(|store| store.delete_rows(..=last_deleted).unwrap());
-        node.says("rollback node", REFUSED, &["\"kv\"", "--other-tables-from"]);
-    }
-}
-
-#[test]
 fn a_new_node_gets_the_tables_of_the_file_beside_its_log() {
     let node = joined_node().with_state_in(STATE_FILE);
     node.write_redb(STATE_FILE, "kv", &[("a", b"1")]);
@@ -104,14 +94,13 @@ fn a_declared_state_file_is_checked_and_moves_with_its_node() {
 }
 
 #[test]
-fn a_state_file_that_was_not_declared_stops_the_rollback() {
-    let node = Node::joining();
-    node.write_redb("k3/raft.redb", "kv", &[]);
-    std::fs::create_dir(node.path("node/machine")).unwrap();
-    node.write_redb("node/machine/state.redb", "kv", &[("a", b"1")]);
-    node.with_layout(&node.out("inspect k3 --layout"), |store| append(store, 1..=20, 5));
-    node.says("rollback node", REFUSED, &["machine/state.redb", "--other-tables-from"]);
-    node.out("rollback node --other-tables-from node/machine/state.redb");
+fn a_node_that_keeps_its_tables_needs_no_row_of_them_and_no_other_file() {
+    let node = joined_node();
+    node.write_redb(STATE_FILE, "kv", &[("a", b"1")]);
+    node.with_store(|store| store.delete_rows(..=10).unwrap());
+    node.says("inspect node", 0, &["works, with"]);
+    node.out("rollback node");
+    assert!(node.path(STATE_FILE).exists());
 }
 
 #[test]

@@ -20,7 +20,7 @@ use crate::store::redb::other_tables::Split;
 use crate::store::target::Target;
 use crate::store::{Format, RedbFormat, StoreError};
 
-pub(super) use state_file::{is_unconfirmed_state, obstacle_after_compaction};
+pub(super) use state_file::is_unconfirmed_state;
 use state_file::{loss_with_file, loss_without_file};
 
 /// What to do with a FastLog that was converted without own records.

@@ -1,8 +1,7 @@
 //! Finds the state machine that the rollback of a log with own records needs, or says what is lost.
 //!
-//! A conversion with `--other-tables-to` records that file, and so does each start of the application. If
-//! neither has, the node's redb files are examined all the same, because the application may have made a
-//! wrong declaration. That can only refuse a rollback.
+//! A conversion with `--other-tables-to` records that file, and so does each start of the application. No
+//! other file is looked for: its tables cannot show whether the redb build has it as a separate file too.
 
 use std::path::{Path, PathBuf};
 
@@ -12,19 +11,14 @@ use crate::migrate::state_machine::why_missing;
 use crate::migrate::{LossName, Request, Source};
 use crate::model::{GroupId, LogState};
 use crate::store::Input;
-use crate::store::embedded::{Instructions, Obstacle, Onset, RollbackRoute, StoreKind};
-use crate::store::open::app_files::{AppFiles, has_no_rows, kind_of_store, why_outdated};
+use crate::store::embedded::Instructions;
+use crate::store::open::app_files::{AppFiles, has_no_rows, why_outdated};
 use crate::store::redb::described::LogLayout;
-use crate::store::redb::described::own_records::{OwnRollback, state_with_own_records};
+use crate::store::redb::described::own_records::OwnRollback;
 use crate::store::redb::other_tables::{
     StateFile, Whereabouts, applied, was_split_empty, whereabouts,
 };
-use crate::store::target::CHANGES_FOLDER;
-use crate::store::target::placeholder::Placeholder;
 use crate::vfs::{Fs, parent_of};
-
-/// A folder with more names holds snapshots or other data, and is not searched.
-const NAMES_MAX: usize = 1000;
 
 /// What is lost if the rollback takes the other tables from `file`.
 pub(super) fn loss_with_file(
@@ -61,10 +55,6 @@ pub(super) fn loss_without_file(
         why_declared_file_counts(fs, &file, state, rollback)?
     } else if has_moved_tables(state) {
         why_missing(state)?
-    } else if let Some(file) = related_file(fs, source, rollback) {
-        format!("{} has rows of a table that the redb build keeps with its log", file.display())
-    } else if depends_on_state_machine(state) {
-        why_absent(state, rollback)?
     } else {
         return None;
     };
@@ -103,14 +93,10 @@ pub(in crate::migrate) fn is_unconfirmed_state(
     opened: Input<'_>,
     file: &Path,
 ) -> bool {
-    let rollback = rollback_without_file(request, opened);
-    rollback.is_some_and(|rollback| rollback.is_unconfirmed() && rollback.is_stranger(fs, file))
-}
-
-fn rollback_without_file<'s>(request: &Request, opened: Input<'s>) -> Option<OwnRollback<'s>> {
     let instructions =
         Instructions { layout: LogLayout::given_in(&request.redb), ..Instructions::default() };
-    plan_rollback(Source::of(opened), &instructions, None).ok()?
+    let rollback = plan_rollback(Source::of(opened), &instructions, None).ok().flatten();
+    rollback.is_some_and(|rollback| rollback.is_unconfirmed() && rollback.is_stranger(fs, file))
 }
 
 /// Whether the conversion has split off some tables, or has left them behind.
@@ -126,53 +112,4 @@ fn depends_on_state_machine(state: &LogState) -> bool {
         None => has_committed || state.compacted.is_some() || state.snapshot_id().is_some(),
     };
     is_compacted || applied(state).is_some()
-}
-
-/// A conversion has seen all tables, so only a node that has joined on FastLog can lack one.
-fn why_absent(state: &LogState, rollback: &OwnRollback<'_>) -> Option<String> {
-    let table = rollback.absent_table().filter(|_| whereabouts(state).is_none())?;
-    Some(format!(
-        "the layout lists {table:?} under `other_tables`, but this log has no row of any such table, so \
-         the application may keep them in a file that it has not declared. If they are empty, list them under \
-         `empty_tables`"
-    ))
-}
-
-/// The only refusal that a compaction can cause: a new node then needs a state machine that is neither in
-/// its keys nor beside its log.
-pub(in crate::migrate) fn obstacle_after_compaction(
-    fs: &dyn Fs,
-    request: &Request,
-    opened: Input<'_>,
-) -> Option<Obstacle> {
-    let state = state_with_own_records(opened.store).filter(|state| !has_moved_tables(state))?;
-    let rollback = rollback_without_file(request, opened)?;
-    let cause = why_absent(&state, &rollback)?;
-    let is_judged_now = depends_on_state_machine(&state)
-        || related_file(fs, Source::of(opened), &rollback).is_some();
-    if is_judged_now {
-        return None;
-    }
-    let remedy = "otherwise give that file to --other-tables-from at the rollback";
-    let obstacle = Obstacle::new(RollbackRoute::Layout, cause, remedy);
-    Some(Obstacle { onset: Onset::Compaction, ..obstacle })
-}
-
-/// A redb file that has rows for the rollback, in the log's directory or in a folder directly below.
-fn related_file(fs: &dyn Fs, source: Source<'_>, rollback: &OwnRollback<'_>) -> Option<PathBuf> {
-    if !rollback.has_other_tables() {
-        return None;
-    }
-    let mut paths = Vec::new();
-    for path in fs.list(parent_of(source.path)).unwrap_or_default() {
-        match fs.list(&path) {
-            Err(_) => paths.push(path),
-            Ok(inside) if inside.len() > NAMES_MAX || path.ends_with(CHANGES_FOLDER) => {}
-            // A folder with a placeholder is another node.
-            Ok(_) if !Placeholder::all_in(fs, &path).is_empty() => {}
-            Ok(inside) => paths.extend(inside),
-        }
-    }
-    paths.retain(|path| kind_of_store(fs, path) == Some(StoreKind::Redb));
-    paths.into_iter().find(|path| rollback.may_need(fs, path))
 }

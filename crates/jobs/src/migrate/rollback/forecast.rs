@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use crate::migrate::resolve::resolve_options;
 use crate::migrate::rollback::trial;
-use crate::migrate::{RealTargets, Request, Source, layout_file, own_records, rollback};
+use crate::migrate::{RealTargets, Request, Source, layout_file, rollback};
 use crate::model::remedy::{Loss, Procedure, Remedy};
 use crate::model::{Code, Finding, Findings, GroupId, Severity};
 use crate::store::codec::ValueCodec;
@@ -206,9 +206,9 @@ fn of_fastlog(
     forecast: impl FnOnce(&Rollback<'_>, &[GroupId]) -> Result<Vec<Obstacle>, StoreError>,
 ) -> Option<Vec<Obstacle>> {
     let store = opened.store;
-    // Such a rollback has no planner, so its trial makes all other checks.
+    // Such a rollback has no planner, so its trial makes all checks.
     if state_with_own_records(store).is_some() {
-        return Some(Vec::from_iter(own_records::obstacle_after_compaction(fs, request, opened)));
+        return Some(Vec::new());
     }
     let is_of_application = |group: &GroupId| {
         let state = store.state(group).unwrap_or_default();

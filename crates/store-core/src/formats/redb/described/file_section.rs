@@ -25,12 +25,9 @@ pub struct FileSection {
     /// `KEY -> VALUE` for each table.
     #[serde(default)]
     types: BTreeMap<String, String>,
-    /// The same for the file's other tables that have rows. Only a log with own records needs them.
+    /// The same for the file's other tables. Only a log with own records needs them.
     #[serde(default)]
     other_tables: BTreeMap<String, String>,
-    /// The same for the file's other tables that have none.
-    #[serde(default)]
-    empty_tables: BTreeMap<String, String>,
     /// The records with bytes that no field describes, as `TABLE/KEY`. Rollback cannot create them.
     #[serde(default)]
     pub(super) incomplete: BTreeSet<String>,
@@ -57,7 +54,6 @@ impl FileSection {
                 .map(|(table, types)| (table.clone(), line(types, format)))
                 .collect(),
             other_tables: BTreeMap::new(),
-            empty_tables: BTreeMap::new(),
             incomplete,
             no_commit,
             no_purge_mark: false,
@@ -65,20 +61,14 @@ impl FileSection {
     }
 
     /// Adds a table that has no row of the log, unless it is listed already, or too many are.
-    pub(super) fn add_other_table(&mut self, name: &str, types: &TableTypes, has_rows: bool) {
-        let is_full = self.other_tables.len() + self.empty_tables.len() >= OTHER_TABLES_MAX;
+    pub(super) fn add_other_table(&mut self, name: &str, types: &TableTypes) {
+        let is_full = self.other_tables.len() >= OTHER_TABLES_MAX;
         if let Ok(format) = self.format()
             && !is_full
             && !self.types.contains_key(name)
         {
-            let list = if has_rows { &mut self.other_tables } else { &mut self.empty_tables };
-            list.insert(name.to_owned(), line(types, format));
+            self.other_tables.insert(name.to_owned(), line(types, format));
         }
-    }
-
-    /// The tables that have rows, but none of the log.
-    pub(super) fn other_table_names(&self) -> Vec<String> {
-        self.other_tables.keys().cloned().collect()
     }
 
     /// The types of every table in the file. Empty if the section is invalid.
@@ -88,12 +78,8 @@ impl FileSection {
     }
 
     /// The lists of tables, with their names in the section.
-    fn lists(&self) -> [(&'static str, &BTreeMap<String, String>); 3] {
-        [
-            ("types", &self.types),
-            ("other_tables", &self.other_tables),
-            ("empty_tables", &self.empty_tables),
-        ]
+    fn lists(&self) -> [(&'static str, &BTreeMap<String, String>); 2] {
+        [("types", &self.types), ("other_tables", &self.other_tables)]
     }
 
     pub(super) fn format(&self) -> Result<RedbFormat, String> {

@@ -327,7 +327,6 @@ impl LogLayout {
                 "redb_2",
                 "types",
                 "other_tables",
-                "empty_tables",
                 "incomplete",
                 "no_commit",
                 "no_purge_mark",

@@ -80,11 +80,7 @@ impl DescribedLog {
             && self.found.groups.keys().eq([&GroupId::Unnamed])
         {
             for table in tables.iter().filter(|table| !table.definition.is_multimap) {
-                file.add_other_table(
-                    &table.name,
-                    &TableTypes::of(table),
-                    table.definition.rows > 0,
-                );
+                file.add_other_table(&table.name, &TableTypes::of(table));
             }
         }
         let mut plausible = reading.plausible(survey.breaks_rules);

@@ -79,8 +79,7 @@ pub(super) fn complete_file_section(state: &LogState, layout: &mut LogLayout) {
     };
     // The record of the vote may have the commit index too.
     file.no_commit &= !cannot_read_vote(state);
-    let keys = reading::stored_keys(state);
     for (name, types) in &old_file.tables {
-        file.add_other_table(name, types, rows::has_keys_in(&keys, name));
+        file.add_other_table(name, types);
     }
 }

@@ -44,8 +44,6 @@ pub struct OwnRollback<'s> {
     state_file: Option<Arc<StateFile>>,
     /// The tables of the application's redb file that have neither entries nor a record of the log.
     other_tables: BTreeSet<String>,
-    /// See [`OwnRollback::absent_table`].
-    absent_table: Option<String>,
     /// Whether only a layout has shown the tables.
     is_unconfirmed: bool,
 }
@@ -104,7 +102,6 @@ impl<'s> OwnRollback<'s> {
             tables: tables.into_iter().map(|(name, types)| (name, (types, Rows::new()))).collect(),
             state_file,
             other_tables,
-            absent_table: None,
             is_unconfirmed: RedbNote::read(&state.note)
                 .own_records
                 .is_none_or(|it| it.tables.is_empty()),
@@ -115,11 +112,6 @@ impl<'s> OwnRollback<'s> {
             }
         }
         rollback.check_entries()?;
-        let filled = layouts.first().and_then(|layout| layout.file.as_ref());
-        let filled = filled.map(|file| file.other_table_names()).unwrap_or_default();
-        if !filled.iter().any(|name| rollback.has_keys_in(name)) {
-            rollback.absent_table = filled.into_iter().next();
-        }
         rollback.leave_tables_to_state_file()?;
         Ok(rollback)
     }
@@ -197,38 +189,11 @@ impl<'s> OwnRollback<'s> {
         Ok(())
     }
 
-    /// One of the other tables that have rows in the redb file of the layout, if this log has a row of none
-    /// of them. The application may keep them in a file of their own.
-    pub fn absent_table(&self) -> Option<&str> {
-        self.absent_table.as_deref()
-    }
-
-    /// Whether the redb file at `path` has rows that may belong into the target. It takes no lock.
-    pub fn may_need(&self, fs: &dyn Fs, path: &Path) -> bool {
-        let Ok(file) = RedbFile::open(fs, path) else { return false };
-        let with_rows = file.tables.iter().filter(|table| table.definition.rows > 0);
-        let names = Vec::from_iter(with_rows.map(|table| &table.name));
-        let shared = Vec::from_iter(names.iter().filter(|name| self.other_tables.contains(**name)));
-        let is_log = names.contains(&&self.entries.layout.log.table);
-        if shared.is_empty() || is_log {
-            return false;
-        }
-        let has_own_tables = names.iter().any(|name| !self.tables.contains_key(*name));
-        // Two files of the redb build may each have a table such as `meta`.
-        let is_second_file = has_own_tables && shared.iter().all(|name| self.has_keys_in(name));
-        !is_second_file
-    }
-
     /// Whether the redb file at `path` has rows, but no table that the log's own file is known to have.
     pub fn is_stranger(&self, fs: &dyn Fs, path: &Path) -> bool {
         let Ok(file) = RedbFile::open(fs, path) else { return false };
         let has_rows = file.tables.iter().any(|table| table.definition.rows > 0);
         has_rows && !file.tables.iter().any(|table| self.other_tables.contains(&table.name))
-    }
-
-    /// Whether the application's redb file has tables that a file of the state machine could have now.
-    pub fn has_other_tables(&self) -> bool {
-        !self.other_tables.is_empty()
     }
 
     /// Whether the node has never had a redb file, so that the application may not accept the result.

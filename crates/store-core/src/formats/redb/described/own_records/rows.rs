@@ -66,7 +66,7 @@ fn visit_keys(
 }
 
 /// Whether any of the `stored` keys belongs to `table`.
-pub(super) fn has_keys_in(stored: &StableMap, table: &str) -> bool {
+fn has_keys_in(stored: &StableMap, table: &str) -> bool {
     let prefix = own_key(table, &[]);
     let first = stored.range(prefix.clone()..).next();
     first.is_some_and(|(key, _)| key.starts_with(&prefix))
