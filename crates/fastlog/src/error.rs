@@ -265,6 +265,18 @@ pub enum Refusal {
         /// The first such entry.
         index: LogIndex,
     },
+    /// The batch would continue or commit entries that a failed batch was to replace or remove.
+    #[error(
+        "a batch that was to replace the entries of group {} from {index} on has failed, so nothing may \
+         continue or commit them. Write entry {index} again, truncate the group there, or open the log again",
+        group.0
+    )]
+    StaleEntries {
+        /// The group.
+        group: GroupNo,
+        /// The first such entry.
+        index: LogIndex,
+    },
     /// A new log would be beside a redb file, or beside the placeholder of another log.
     #[error(
         "expected no other Raft log beside a new log, found the redb file or placeholder {}. With an \
@@ -277,17 +289,18 @@ pub enum Refusal {
         /// The file.
         found: PathBuf,
     },
-    /// The redb file from which the log was converted is still beside it.
+    /// The old build could still start on the redb log from which this log was converted.
     #[error(
         "expected a placeholder at {}, but found the old log. The old build could still start on it, \
-         without the later writes and votes. Stop the node, and run `raftlog migrate DIR --to fastlog \
-         --in-place`, where DIR is its data directory. If the FastLog is only a test copy, move it to \
-         another directory",
+         without the later writes and votes. Stop the node, and run `raftlog migrate {source_log:?} \
+         {fastlog:?} --in-place`. If the FastLog is only a test copy, open it with `trial()`",
         source_log.display()
     )]
     BesideSource {
-        /// The redb file.
+        /// The redb log.
         source_log: PathBuf,
+        /// The directory of this log.
+        fastlog: PathBuf,
     },
     /// The old log has moved to another FastLog, as its placeholder or the name of that FastLog shows.
     #[error(

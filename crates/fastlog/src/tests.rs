@@ -30,6 +30,7 @@ mod range_reads;
 mod record_store;
 mod size_limit;
 mod spares;
+mod stale_tails;
 mod tight_disk;
 mod torn_tails;
 mod waiters;

@@ -12,7 +12,7 @@ use crate::options::Stop;
 use crate::oracle::{Change, Changes, FailedCheck, History, OpNumber, promise_of};
 use crate::recording::{Record, Recorder};
 use crate::trial::Continuation;
-use crate::workload::Step;
+use crate::workload::{Step, next_entry};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Error, FastLog, Options, Ticket};
 use raftlog_model::Durability;
@@ -130,8 +130,11 @@ impl Run {
             // After a failed write the log stays usable, and the next operations replace the failed
             // ones.
             let staying = self.last_staying_operation();
-            self.failed_operations +=
-                self.recorder.notes().history.take_back_unanswered_after(staying);
+            let failed = self.recorder.notes().history.take_back_unanswered_after(staying);
+            self.failed_operations += failed.len();
+            if let Some(first) = failed.first() {
+                self.check_stale_entries(first);
+            }
             let notes = self.recorder.notes();
             let next = Continuation::appending(&notes.history, notes.history.accepted());
             drop(notes);
@@ -145,6 +148,31 @@ impl Run {
         if self.log.as_ref().is_some_and(|log| log.sync().is_ok()) {
             let durable = self.note_watermark().unwrap_or_default();
             self.recorder.notes().history.synced(durable);
+        }
+    }
+
+    /// Tries to continue the entries that the `failed` operation was to replace, as a caller would who has not
+    /// seen the failure yet. The log must refuse that.
+    fn check_stale_entries(&mut self, failed: &Changes) {
+        let Some(log) = self.log.as_ref().filter(|log| log.promise().visible != Ack::Accepted)
+        else {
+            return;
+        };
+        let Some((id, change)) = failed.first() else { return };
+        let first_replaced = match change {
+            Change::Append(entries) => entries.first().map(|entry| entry.index),
+            Change::Truncate(first) => Some(*first),
+            _ => None,
+        };
+        let Some(group) = self.recorder.notes().history.model().group(id).cloned() else { return };
+        let last = group.entries.last().map(|entry| entry.index);
+        if first_replaced.is_none() || first_replaced > last {
+            return;
+        }
+        let continuation = vec![(id.clone(), Change::Append(vec![next_entry(&group)]))];
+        if engine::encode(log, &continuation).and_then(|batch| log.submit(batch)).is_ok() {
+            let message = "the log continues entries that a failed operation was to replace";
+            self.failed_checks.push(FailedCheck::new(Check::S06, message));
         }
     }
 

@@ -31,6 +31,7 @@
 //! | `queue` | The batches that wait for a flush, and when that flush is due. `hold` delays it for a caller that submits many batches |
 //! | `pending` | The state of each group after all accepted batches, against which new ones are checked |
 //! | `committed` | The rule that a batch keeps the committed entries |
+//! | `stale_tail` | The rule that nothing builds on the entries that a failed batch was to replace |
 //! | `progress` | How far the operations have got, and which have failed |
 //! | `waiters` | The threads and callbacks that wait for operations (`watchers`), and how they share a sync (`group_commit`, `callback_commit`) |
 //! | `deliveries` | The callbacks that are ready to run, in log order |
@@ -52,6 +53,7 @@ mod pending;
 mod progress;
 mod queue;
 mod segments;
+mod stale_tail;
 mod state;
 pub(crate) mod ticket;
 mod waiters;

@@ -8,12 +8,13 @@ use crate::error::Refusal;
 use crate::format::{GroupNo, TooLarge};
 use crate::options::Options;
 use crate::running::committed::{GroupPosition, RemovedEntries};
+use crate::running::stale_tail::{Replacement, Replacements, first_removed, stale_after};
 use crate::support::group_map::GroupMap;
 use crate::support::watermarks::{GroupOps, OpNo, Watermarks};
 use crate::tables::batch::{Batch, Change, Effect, GroupExtent};
 use crate::tables::groups::Tables;
 use crate::write::tail::check_size;
-use raftlog_model::{GroupId, HardState, LogIndex};
+use raftlog_model::{GroupId, HardState, IndexRange, LogIndex};
 
 /// The state of one group after its accepted batches.
 #[derive(Clone, Default)]
@@ -28,6 +29,8 @@ struct Pending {
     state_op: OpNo,
     /// The last operation that changed the group's term, its vote or one of its stable keys.
     vote_op: OpNo,
+    /// The first entry that a failed batch was to replace; see [`stale_tail`](super::stale_tail).
+    stale_from: Option<LogIndex>,
 }
 
 impl Pending {
@@ -114,6 +117,9 @@ pub(crate) struct PendingGroups {
     removed: Vec<GroupNo>,
     /// Undo log of the batch being checked: the previous pending state of each changed group.
     undo: Vec<(GroupNo, Pending)>,
+    replacements: Replacements,
+    /// Whether a batch has ever left stale entries.
+    may_have_stale_entries: bool,
     /// The number for the next new group.
     next_group: GroupNo,
     /// How many groups there are after all accepted batches.
@@ -129,6 +135,8 @@ impl PendingGroups {
             names: BTreeMap::new(),
             removed: Vec::new(),
             undo: Vec::new(),
+            replacements: Replacements::default(),
+            may_have_stale_entries: false,
             next_group: GroupNo(tables.highest_group.0.saturating_add(1)),
             count: tables.groups.len() as u64,
             groups_max: options.groups_max,
@@ -219,6 +227,7 @@ impl PendingGroups {
         let checked = self.check_effects(batch, context);
         if checked.is_err() {
             self.undo();
+            self.replacements.withdraw(context.op);
         }
         self.undo.clear();
         checked
@@ -229,6 +238,7 @@ impl PendingGroups {
     fn continues_group(&mut self, batch: &Batch, op: OpNo) -> bool {
         if let [Effect { group, change: Change::Append(range) }] = batch.effects.as_slice()
             && let Some(TrackedGroup { pending, .. }) = self.groups.get_mut(*group)
+            && pending.stale_from.is_none()
             && let Some(extent) = &mut pending.extent
             && extent.extend(*range)
         {
@@ -245,7 +255,13 @@ impl PendingGroups {
         let tables = context.tables;
         let removed = RemovedEntries::of(batch, |group| self.position(group, tables));
         for effect in batch.effects.as_slice() {
+            if !matches!(effect.change, Change::SetCommit(_) | Change::State { .. }) {
+                self.follow_tail(effect, context)?;
+            }
             self.check_effect(effect, context, &mut checked, &mut changes)?;
+        }
+        if self.may_have_stale_entries {
+            self.refuse_commit_of_stale_entries(tables)?;
         }
         removed.check(batch, tables, |group| self.position(group, tables))?;
         self.add_hard_states(batch)?;
@@ -256,6 +272,61 @@ impl PendingGroups {
         }
         self.count = count;
         Ok(checked)
+    }
+
+    /// Records which entries `effect` replaces, and refuses it if it continues stale entries.
+    fn follow_tail(&mut self, effect: &Effect, context: &Context) -> Result<(), Refusal> {
+        let Effect { group, ref change } = *effect;
+        let position = self.position(group, context.tables);
+        let mut replaced = first_removed(change, position);
+        if self.may_have_stale_entries
+            && let Some(TrackedGroup { pending, .. }) = self.groups.get_mut(group)
+            && let Some(index) = pending.stale_from
+        {
+            if matches!(change, Change::Append(range) if range.first() > index) {
+                return Err(Refusal::StaleEntries { group, index });
+            }
+            let last = position.extent.bounds.map_or(index, IndexRange::last);
+            self.undo.push((group, pending.clone()));
+            pending.stale_from = stale_after(change, index, last);
+            // If this batch fails too, the same entries are stale again.
+            replaced = Some(replaced.map_or(index, |first| first.min(index)));
+        }
+        if let Some(first) = replaced {
+            self.replacements.add(Replacement { op: context.op, group, first }, context.visible);
+        }
+        Ok(())
+    }
+
+    /// Refuses the batch being checked if it raises a commit index to an entry that is still stale.
+    #[cold]
+    fn refuse_commit_of_stale_entries(&self, tables: &Tables) -> Result<(), Refusal> {
+        for (group, before) in &self.undo {
+            let stale_from = self.groups.get(*group).and_then(|tracked| tracked.pending.stale_from);
+            let Some(index) = stale_from else { continue };
+            let hard = before.hard.as_deref().or_else(|| tables.group(*group).map(|it| &it.hard));
+            let commit = self.position(*group, tables).commit;
+            if commit >= Some(index) && commit > hard.and_then(|hard| hard.commit) {
+                return Err(Refusal::StaleEntries { group: *group, index });
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that `batch` has failed before it was accepted.
+    #[cold]
+    pub(super) fn record_rejected(&mut self, batch: &Batch, tables: &Tables) {
+        for Effect { group, change } in batch.effects.as_slice() {
+            if let Some(first) = first_removed(change, self.position(*group, tables)) {
+                self.mark_stale(*group, first);
+            }
+        }
+    }
+
+    fn mark_stale(&mut self, group: GroupNo, first: LogIndex) {
+        let stale_from = &mut self.groups.get_or_default(group).pending.stale_from;
+        *stale_from = Some(stale_from.map_or(first, |known| known.min(first)));
+        self.may_have_stale_entries = true;
     }
 
     /// The format has one record for term, vote and commit index. It is added at the end of a checked
@@ -398,8 +469,15 @@ impl PendingGroups {
     pub(super) fn forget_failed(&mut self, written: OpNo, tables: &Tables) {
         for tracked in self.groups.values_mut() {
             // An earlier vote may still wait for its sync.
-            tracked.pending = Pending { vote_op: tracked.pending.vote_op, ..Pending::default() };
+            let Pending { vote_op, stale_from, .. } = tracked.pending;
+            tracked.pending = Pending { vote_op, stale_from, ..Pending::default() };
             tracked.ops.remove_after(written);
+        }
+        for Replacement { group, first, .. } in self.replacements.take_failed(written) {
+            // The entries that only failed batches had are gone, and so are not stale.
+            if tables.extent(group).bounds.is_some_and(|bounds| first <= bounds.last()) {
+                self.mark_stale(group, first);
+            }
         }
         self.names.clear();
         self.count = tables.groups.len() as u64;

@@ -195,7 +195,7 @@ impl State {
             *batch = self.tables.complete(batch)?;
         }
         let demand = self.demand(batch);
-        self.check_state_size(demand)?;
+        self.check_state_size(demand).inspect_err(|error| self.record_rejected(batch, error))?;
         let op = OpNo(self.progress.marks.accepted.0 + 1);
         let context = Context {
             tables: &self.tables,
@@ -457,6 +457,17 @@ impl State {
         self.queue.end_flush();
         self.tail = tail;
         self.pending.forget_failed(self.progress.marks.written, &self.tables);
+    }
+
+    /// Records that `batch` has failed with `error` before it was accepted. Another thread may build on it
+    /// just as on an accepted one.
+    #[cold]
+    pub(super) fn record_rejected(&mut self, batch: &Batch, error: &Error) {
+        if self.promise.is_memory_first() || !matches!(error, Error::Io(_)) {
+            return;
+        }
+        let completed = if batch.has_deferred() { self.tables.complete(batch).ok() } else { None };
+        self.pending.record_rejected(completed.as_ref().unwrap_or(batch), &self.tables);
     }
 
     /// When to sync what is written: zero means now, and `None` means that no sync is planned. The

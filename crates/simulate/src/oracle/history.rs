@@ -201,16 +201,15 @@ impl History {
 
     /// Removes all operations after the last acknowledged one, because one of them failed. The
     /// removed operations may still turn up in a recovered log until a later operation is promised
-    /// to be durable. Operations through `staying` are not removed. Returns how many were removed.
-    pub(crate) fn take_back_unanswered_after(&mut self, staying: OpNumber) -> usize {
+    /// to be durable. Operations through `staying` are not removed. Returns the removed ones.
+    pub(crate) fn take_back_unanswered_after(&mut self, staying: OpNumber) -> Vec<Changes> {
         let last_acknowledged = self.ops.iter().rposition(|op| op.acknowledged.is_some());
         let kept = last_acknowledged.map_or(0, |position| position + 1).max(staying.0);
         let failed = self.digests.split_off(kept + 1);
-        let count = failed.len();
         self.failed.extend(failed.into_iter().map(|digest| (digest, OpNumber(kept))));
-        self.ops.truncate(kept);
+        let removed = self.ops.split_off(kept);
         self.model = self.model_after(OpNumber(kept));
-        count
+        removed.into_iter().map(|op| op.changes).collect()
     }
 
     /// Records that operation `op` was acknowledged at `now`.
@@ -595,7 +594,7 @@ mod tests {
         let changes = vec![(log.id.clone(), Change::Append(vec![entry]))];
         failed.apply(&changes);
         log.history.accept(changes);
-        assert_eq!(log.history.take_back_unanswered_after(OpNumber(0)), 1);
+        assert_eq!(log.history.take_back_unanswered_after(OpNumber(0)).len(), 1);
         log.append(2);
         // The log held two successful operations and the failed one. Once a third successful
         // operation is promised, the failed one must be gone.

@@ -41,7 +41,7 @@ use Search::{
     RecycledSegments,
 };
 
-/// The known ways to lose data, numbered from 1 to 35. Some numbers have several bugs. [`Check`]
+/// The known ways to lose data, numbered from 1 to 36. Some numbers have several bugs. [`Check`]
 /// defines the codes.
 const PLANTED: &[Planted] = &[
     planted(1, &[Bug::NameNotSynced], STRICT, Crashes, &[S02]),
@@ -104,6 +104,7 @@ const PLANTED: &[Planted] = &[
     planted(34, &[Bug::ConflictKeepsEntries], STRICT, Crashes, &[S10]),
     planted(35, &[Bug::ClearDropsKeys], STRICT, Crashes, &[S08]),
     planted(35, &[Bug::PartsIgnoreClear], STRICT, ClearedGroups, &[S10]),
+    planted(36, &[Bug::StaleTailContinued], STRICT, FailingCalls, &[S06]),
 ];
 
 /// Additional bugs, which test the checks that no element of [`PLANTED`] names. Check S18 is not
@@ -255,7 +256,7 @@ fn every_known_way_to_lose_data_is_planted() {
     let mut numbers: Vec<u8> = PLANTED.iter().map(|planted| planted.number).collect();
     assert!(numbers.is_sorted());
     numbers.dedup();
-    assert_eq!(numbers, (1..=35).collect::<Vec<u8>>());
+    assert_eq!(numbers, (1..=36).collect::<Vec<u8>>());
 }
 
 #[test]

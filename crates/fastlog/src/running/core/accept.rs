@@ -54,7 +54,8 @@ impl Core {
             return Ok(Err(batch));
         }
         if !state.is_ready_for(&batch) {
-            self.make_room_in_background(&mut state, &batch)?;
+            self.make_room_in_background(&mut state, &batch)
+                .inspect_err(|error| state.record_rejected(&batch, error))?;
             return Ok(Err(batch));
         }
         let receipt = state.accept(&mut batch, Submission::WithTicket)?;
@@ -100,7 +101,9 @@ impl Core {
             let receipt = state.accept(batch, submission)?;
             return Ok((state, receipt));
         }
-        let receipt = self.make_room_and_accept(state, batch, submission)?;
+        let receipt = self
+            .make_room_and_accept(state, batch, submission)
+            .inspect_err(|error| self.state().record_rejected(batch, error))?;
         Ok((self.state(), receipt))
     }
 
