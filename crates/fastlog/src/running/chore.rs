@@ -2,6 +2,12 @@
 
 use std::time::Duration;
 
+use crate::support::threads::ThreadId;
+
+/// After this time in callbacks, a thread's work is left to its stand-in. Under load, the stand-in wakes up
+/// this often, and usually finds nothing to do.
+const CALLBACK_PATIENCE: Duration = Duration::from_millis(2);
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Chore {
     /// Writes accepted batches.
@@ -17,6 +23,16 @@ pub(super) enum Chore {
 
 impl Chore {
     pub(super) const ALL: [Chore; 4] = [Chore::Flush, Chore::Sync, Chore::Space, Chore::Load];
+
+    /// Only the threads that flush and sync run callbacks, and only one at a time. Each stands in for the
+    /// other meanwhile, so that a slow callback delays no write.
+    pub(super) fn stand_in(self) -> Option<Chore> {
+        match self {
+            Chore::Flush => Some(Chore::Sync),
+            Chore::Sync => Some(Chore::Flush),
+            Chore::Space | Chore::Load => None,
+        }
+    }
 
     pub(super) fn thread_name(self) -> &'static str {
         match self {
@@ -66,4 +82,20 @@ pub(super) struct ChoreThreads {
     pub(super) is_flusher_polling: bool,
     /// Whether the threads must exit.
     pub(super) are_stopping: bool,
+    pub(super) ids: PerChore<Option<ThreadId>>,
+    /// The thread that is running callbacks, and since when.
+    pub(super) in_callbacks: Option<(Chore, Duration)>,
+}
+
+impl ChoreThreads {
+    /// The chore of `thread`, if that is one of the threads that run callbacks.
+    pub(super) fn caller_of_callbacks(&self, thread: ThreadId) -> Option<Chore> {
+        [Chore::Flush, Chore::Sync].into_iter().find(|chore| *self.ids.get(*chore) == Some(thread))
+    }
+
+    /// The time from which the stand-in does `chore`; `None` unless its own thread is running callbacks.
+    pub(super) fn stand_in_from(&self, chore: Chore) -> Option<Duration> {
+        let (_, since) = self.in_callbacks.filter(|(busy, _)| *busy == chore)?;
+        Some(since.saturating_add(CALLBACK_PATIENCE))
+    }
 }

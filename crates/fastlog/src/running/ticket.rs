@@ -117,10 +117,10 @@ impl Ticket {
     }
 
     /// Calls `callback` once the operation has reached `mark` or has failed. The callback runs
-    /// immediately, or later on a background thread or a waiting thread.
+    /// immediately, or later on a thread of the log. A log without threads uses a waiting thread.
     ///
     /// The callbacks of a log run one at a time and never inside one another, so a slow one delays the
-    /// others, and a callback cannot wait for another callback. Those that are ready run in log order.
+    /// later ones, but nothing else. A callback cannot wait for another callback. Those that are ready run in log order.
     /// A callback may submit, wait, sync and close. A panic ends only that callback.
     pub fn when(&self, mark: Ack, callback: impl FnOnce(Result<(), Error>) + Send + 'static) {
         self.watch(mark, Box::new(callback), false);

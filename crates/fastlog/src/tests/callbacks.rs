@@ -186,3 +186,41 @@ fn a_close_waits_for_the_callbacks_that_another_thread_runs() {
         });
     });
 }
+
+#[test]
+fn a_slow_callback_delays_only_later_callbacks() {
+    for level in [Durability::High, Durability::Mid] {
+        fail_if_stuck(move || {
+            let dir = tempfile::tempdir().expect("a directory");
+            let options = Options { level: Some(level), ..Options::default() };
+            let log = FastLog::on_disk(dir.path().join("log"), &options).expect("created");
+            let group = log.create_group(&GroupId::Unnamed).expect("created");
+            let (release, wait_for_release) = channel::<()>();
+            let (has_run, wait_for_run) = channel();
+            let first = OpNo(log.watermarks().accepted.0 + 1);
+            let has_begun = has_run.clone();
+            log.when(first, Ack::Durable, move |_| {
+                has_begun.send(1).expect("received");
+                wait_for_release.recv().expect_err("nothing is sent");
+            });
+            // This thread may flush the batch, but must not run its callback.
+            submit(&log, group, 1).wait_for(Ack::Durable).expect("written");
+            assert_eq!(wait_for_run.recv(), Ok(1));
+
+            let mut future = pin!(submit(&log, group, 2).reaching(Ack::Durable));
+            while future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+                std::thread::yield_now();
+            }
+            let waited = submit(&log, group, 3).wait_until(Ack::Durable, Duration::MAX);
+            waited.expect("in time").expect("written");
+            let last = submit(&log, group, 4);
+            last.when(Ack::Written, move |_| has_run.send(2).expect("received"));
+            while log.watermarks().written < last.op() {
+                std::thread::yield_now();
+            }
+            assert!(wait_for_run.try_recv().is_err());
+            drop(release);
+            assert_eq!(wait_for_run.recv(), Ok(2));
+        });
+    }
+}

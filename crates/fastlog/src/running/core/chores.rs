@@ -166,19 +166,29 @@ impl Core {
 
     /// Like [`Core::wake_thread`], but the caller must notify the returned condition variable.
     pub(super) fn thread_to_wake(&self, state: &mut State, chore: Chore) -> Option<&Condvar> {
-        let sleeps_until = (*state.chore_threads.sleeping_until.get(chore))?;
-        if self.due(state, chore)? >= sleeps_until {
+        let stand_in_from = state.chore_threads.stand_in_from(chore);
+        let thread = if stand_in_from.is_some() { chore.stand_in()? } else { chore };
+        let sleeps_until = (*state.chore_threads.sleeping_until.get(thread))?;
+        if self.due(state, chore)?.max(stand_in_from.unwrap_or_default()) >= sleeps_until {
             return None;
         }
-        state.chore_threads.sleeping_until.set(chore, None);
-        if chore == Chore::Flush {
+        state.chore_threads.sleeping_until.set(thread, None);
+        if thread == Chore::Flush {
             self.flush_wakeups.fetch_add(1, Ordering::Relaxed);
         }
-        Some(self.chore_is_due.get(chore))
+        Some(self.chore_is_due.get(thread))
+    }
+
+    /// When the thread of `chore` must do the work of the thread for which it stands in.
+    fn due_as_stand_in(&self, state: &State, chore: Chore) -> Option<Duration> {
+        let other = chore.stand_in()?;
+        let from = state.chore_threads.stand_in_from(other)?;
+        Some(self.due(state, other)?.max(from))
     }
 
     /// The loop of a chore's thread. It ends when the chore fails or the log is dropped.
     fn serve(self: &Arc<Self>, chore: Chore) {
+        self.state().chore_threads.ids.set(chore, Some(current().id()));
         while self.work(chore).is_ok() {
             let mut state = self.state();
             if chore == Chore::Flush && state.waiters.deliveries.needs_thread() {
@@ -191,7 +201,17 @@ impl Core {
                 return;
             }
             let now = state.clock.now();
-            let timeout = match self.due(&state, chore) {
+            let due_as_stand_in = self.due_as_stand_in(&state, chore);
+            if due_as_stand_in.is_some_and(|due| due <= now)
+                && let Some(other) = chore.stand_in()
+            {
+                drop(state);
+                if self.work(other).is_err() {
+                    return;
+                }
+                continue;
+            }
+            let timeout = match earlier(self.due(&state, chore), due_as_stand_in) {
                 Some(due) if due <= now => continue,
                 Some(due) => (due - now).min(SLEEP_MAX),
                 None => SLEEP_MAX,

@@ -31,21 +31,23 @@ impl ThreadsToWake<'_> {
 }
 
 impl Core {
-    /// Adds a watcher. If its operation is already finished, this thread calls it, unless a thread
-    /// is running callbacks already.
+    /// Adds a watcher. If its operation is already finished, this thread calls it, unless other
+    /// callbacks come first.
     ///
     /// Returns whether the operation is about to finish: the log's thread is awake, and needs no sync.
     pub(crate) fn watch(&self, watcher: Watcher) -> bool {
         let mut state = self.state();
         let is_finished = watcher.outcome(&state.progress.marks).is_some();
         let needs_sync = watcher.mark == Ack::Durable;
+        let is_callback = !watcher.only_wakes;
         let sleepers = self.add_watcher(&mut state, watcher);
         // This check catches earlier failures. If a sync fails later, the thread that ran the sync
         // calls the watcher.
         let broken = self.check_can_progress(&state).err();
         if is_finished || broken.is_some() {
             sleepers.wake();
-            self.notify(state, broken.as_ref());
+            let own_callbacks = usize::from(is_callback);
+            self.notify_with(state, broken.as_ref(), own_callbacks);
             return false;
         }
         let is_imminent =
@@ -96,7 +98,12 @@ impl Core {
 
     /// Wakes all waiting threads and calls the watchers of finished operations. If the log is
     /// closed or poisoned, all other watchers get the error `broken`.
-    pub(super) fn notify(&self, mut state: Locked<'_>, broken: Option<&Error>) {
+    pub(super) fn notify(&self, state: Locked<'_>, broken: Option<&Error>) {
+        self.notify_with(state, broken, 0);
+    }
+
+    /// A thread of the application runs only its `own_callbacks`, because a slow one must not hold up its write.
+    fn notify_with(&self, mut state: Locked<'_>, broken: Option<&Error>, own_callbacks: usize) {
         if state.waiters.watchers.is_empty() && !state.waiters.deliveries.needs_thread() {
             self.wake(state);
             return;
@@ -110,13 +117,24 @@ impl Core {
             self.new_callbacks.fetch_add(1, Ordering::Relaxed);
         }
         let has_callbacks = state.waiters.deliveries.needs_thread();
+        let runs_callbacks = has_callbacks
+            && (state.chore_threads.caller_of_callbacks(current().id()).is_some()
+                || state.waiters.deliveries.ready.len() <= own_callbacks
+                || !self.has_flush_thread(&state));
         self.wake(state);
         for wakeup in wakeups {
             wakeup.deliver();
         }
-        if has_callbacks {
+        if runs_callbacks {
             self.run_callbacks(self.state());
+        } else if has_callbacks {
+            self.leave_callbacks_to_flush_thread();
         }
+    }
+
+    fn leave_callbacks_to_flush_thread(&self) {
+        self.flush_wakeups.fetch_add(1, Ordering::Relaxed);
+        self.chore_is_due.get(Chore::Flush).notify_one();
     }
 
     /// Runs the callbacks that are ready, unless a thread does that already. That may be this thread,
@@ -125,7 +143,12 @@ impl Core {
         if !state.waiters.deliveries.needs_thread() {
             return;
         }
-        state.waiters.deliveries.thread = Some(current().id());
+        let thread = current().id();
+        state.waiters.deliveries.thread = Some(thread);
+        if let Some(chore) = state.chore_threads.caller_of_callbacks(thread) {
+            state.chore_threads.in_callbacks = Some((chore, state.clock.now()));
+            self.wake_thread(&mut state, chore);
+        }
         // They run without a lock in between, for which they would compete with the writers that they wake.
         let mut taken = std::mem::take(&mut state.waiters.deliveries.ready);
         // Callbacks may become ready as fast as they run, and this thread has its own work to return to.
@@ -148,9 +171,9 @@ impl Core {
         }
         state.waiters.deliveries.ready = taken;
         state.waiters.deliveries.thread = None;
+        state.chore_threads.in_callbacks = None;
         if state.waiters.deliveries.needs_thread() {
-            self.flush_wakeups.fetch_add(1, Ordering::Relaxed);
-            self.chore_is_due.get(Chore::Flush).notify_one();
+            self.leave_callbacks_to_flush_thread();
         }
         if state.is_closed {
             self.wake(state);
