@@ -3,6 +3,7 @@
 
 mod beside;
 mod create;
+mod early_commit;
 mod own_snapshot;
 mod read;
 mod switch;
@@ -28,6 +29,8 @@ use raftlog_store_core::codec::{Flavor, ValueCodec, raft_hard_state};
 pub use raftlog_store_core::formats::embedded::Record;
 pub use switch::{Switch, WritableStorage};
 
+use crate::early_commit::EarlyCommit;
+
 /// See [`LogStore::with_snapshots`].
 type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
 
@@ -36,8 +39,7 @@ type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
 pub struct LogStore {
     group: Group,
     make_snapshot: Option<Arc<MakeSnapshot>>,
-    /// The commit index that `set_hardstate` has replaced, until the next `append`.
-    replaced_commit: Arc<Mutex<Option<LogIndex>>>,
+    early_commit: Arc<Mutex<Option<EarlyCommit>>>,
 }
 
 impl LogStore {
@@ -110,7 +112,7 @@ impl fmt::Debug for LogStore {
 
 impl From<Group> for LogStore {
     fn from(group: Group) -> LogStore {
-        LogStore { group, make_snapshot: None, replaced_commit: Arc::default() }
+        LogStore { group, make_snapshot: None, early_commit: Arc::default() }
     }
 }
 

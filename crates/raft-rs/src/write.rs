@@ -2,12 +2,11 @@
 //! A loop that awaits its `Ready`s elsewhere also calls `set_commit` and the compactions, so their blocking
 //! forms wait only for their own batch.
 
-use std::sync::{MutexGuard, PoisonError};
-
 use protobuf::Message;
 use raft::Ready;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 
+use crate::early_commit::EarlyCommit;
 use crate::{Error, LogStore, Persisting, log_id};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{AppliedAndSynced, Batch, Refusal};
@@ -35,6 +34,7 @@ impl LogStore {
     /// # Errors
     /// If the entries do not continue the log, or the log has failed.
     pub fn submit(&self, ready: &Ready) -> Result<Persisting, Error> {
+        *self.early_commit() = None;
         let snapshot = Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty());
         // A loop may do other work before it waits, and the disk should work meanwhile.
         match self.batch_of_parts(snapshot, ready.entries(), ready.hs())? {
@@ -45,7 +45,7 @@ impl LogStore {
     }
 
     /// Submits what is only a part of a `Ready`.
-    fn submit_part(
+    pub(crate) fn submit_part(
         &self,
         entries: &[Entry],
         hard_state: Option<&HardState>,
@@ -137,26 +137,7 @@ impl LogStore {
     /// # Errors
     /// As [`LogStore::submit`].
     pub fn submit_append(&self, entries: &[Entry]) -> Result<Persisting, Error> {
-        let replaced_commit = self.replaced_commit().take();
-        let Some(replaced_commit) = replaced_commit else { return self.submit_part(entries, None) };
-        let last_index = self.group.bounds().map(|bounds| bounds.last().0);
-        let replaces_entries = entries.first().map(|first| first.index) <= last_index;
-        if !replaces_entries {
-            return self.submit_part(entries, None);
-        }
-        let hard = self.hard_state()?;
-        if !may_share_ready(entries, &hard, replaced_commit) {
-            return self.submit_part(entries, None);
-        }
-        // The commit index is meant for the new entries, so it must not protect those that they replace.
-        let mut lowering = Batch::new();
-        self.group.set_commit(&mut lowering, Some(replaced_commit));
-        let _completes_before_the_entries = self.group.submit_held(lowering, Ack::Written)?;
-        self.submit_part(entries, Some(&hard))
-    }
-
-    fn replaced_commit(&self) -> MutexGuard<'_, Option<LogIndex>> {
-        self.replaced_commit.lock().unwrap_or_else(PoisonError::into_inner)
+        self.submit_entries(entries)
     }
 
     /// Replaces the HardState. Waits for a sync if the term or the vote is new.
@@ -173,7 +154,7 @@ impl LogStore {
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
         let stored = self.group.raft_state()?.hard;
-        *self.replaced_commit() = Some(stored.commit.unwrap_or_default());
+        *self.early_commit() = Some(EarlyCommit::Replaced(stored.commit.unwrap_or_default()));
         self.submit_part(&[], Some(hard))
     }
 
@@ -238,6 +219,7 @@ impl LogStore {
         if commit <= self.group.raft_state()?.hard.commit {
             return Ok(None);
         }
+        *self.early_commit() = None;
         let mut batch = Batch::new();
         self.group.set_commit(&mut batch, commit);
         Ok(Some(batch))
@@ -424,13 +406,4 @@ impl LogStore {
         };
         self.group.set_record(batch, Record::Snapshot, &bytes)
     }
-}
-
-/// Whether `entries` can be those of the `Ready` that has raised the commit index from `replaced_commit` to
-/// that of `hard`, and has committed some of them. A loop may store the HardState of a `Ready` first.
-fn may_share_ready(entries: &[Entry], hard: &HardState, replaced_commit: LogIndex) -> bool {
-    let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return false };
-    replaced_commit.0 < first.index
-        && (first.index..=last.index).contains(&hard.commit)
-        && last.term <= hard.term
 }

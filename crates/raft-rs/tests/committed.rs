@@ -31,11 +31,32 @@ fn the_entries_of_a_ready_may_follow_its_hard_state() {
 
 #[test]
 fn entries_that_cannot_be_from_that_ready_replace_no_committed_entry() {
-    for wrong in [entries(5..=9, 2), entries(7..=7, 2), entries(7..=9, 3), entries(6..=7, 1)] {
+    for wrong in [entries(5..=9, 2), entries(5..=5, 2), entries(7..=9, 3)] {
         let dir = tempfile::tempdir().unwrap();
         let store = follower(&dir);
         assert!(store.append(&wrong).is_err(), "{wrong:?}");
         assert_eq!((store.term(7), store.last_index()), (Ok(1), Ok(10)));
         assert_eq!(store.initial_state().unwrap().hard_state.commit, 8);
     }
+}
+
+#[test]
+fn the_commit_index_follows_the_parts_of_a_ready() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = follower(&dir);
+    store.append(&[]).unwrap();
+    for (index, commit) in [(6, 6), (7, 7), (8, 8), (9, 8)] {
+        store.append(&entries(index..=index, 2)).unwrap();
+        assert_eq!(store.initial_state().unwrap().hard_state.commit, commit);
+        assert_eq!((store.term(index), store.last_index()), (Ok(2), Ok(index)));
+    }
+    assert!(store.append(&entries(7..=9, 1)).is_err());
+}
+
+#[test]
+fn a_later_commit_index_ends_the_ready() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = follower(&dir);
+    store.set_commit(9).unwrap();
+    assert!(store.append(&entries(7..=9, 2)).is_err());
 }
