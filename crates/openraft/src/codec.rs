@@ -76,8 +76,25 @@ codec!(
     "postcard",
     Postcard,
     |value| postcard::to_vec(value),
-    |bytes| postcard::take_from_bytes(bytes).map(|(value, rest)| (value, rest.len()))?
+    |bytes| {
+        let (value, rest) = postcard::take_from_bytes(bytes).map_err(postcard_error)?;
+        (value, rest.len())
+    }
 );
+
+/// postcard shows most errors only by the name of their variant.
+#[cfg(feature = "postcard")]
+fn postcard_error<P, F>(error: postcard::DeserializerError<P, F>) -> String {
+    use postcard::{DecodeError, DeserializerError};
+
+    match error {
+        DeserializerError::Decode(DecodeError::Pop(_)) => {
+            "the bytes end before the value".to_owned()
+        }
+        DeserializerError::Custom(error) => error.message().unwrap_or_default().to_owned(),
+        other => format!("the bytes are not such a value in postcard: {other}"),
+    }
+}
 
 codec!(
     /// `rmp_serde::to_vec`, which writes structs as arrays.
@@ -122,3 +139,18 @@ codec!(
         (value, bytes.len() - len)
     }
 );
+
+#[cfg(all(test, feature = "postcard"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_of_postcard_names_its_cause() {
+        let message = |bytes| match Postcard::decode::<Result<u64, u64>>(bytes) {
+            Ok(value) => format!("{value:?}"),
+            Err(error) => error.to_string(),
+        };
+        assert_eq!(message(&[0]), "the bytes end before the value");
+        assert!(message(&[7, 1]).contains("variant index"), "{}", message(&[7, 1]));
+    }
+}
