@@ -258,7 +258,8 @@ fn the_engine_opens_no_conversion_beside_its_redb_file() {
     let case = node("compacted");
     let open = |log: &str| FastLog::on_disk(case.path(log), &Options::default()).map(drop);
     let before = contents(&case.path("n"));
-    let expected = Refusal::BesideSource { source_log: case.path("n/raft.redb") };
+    let expected =
+        Refusal::BesideSource { source_log: case.path("n/raft.redb"), fastlog: case.path(FASTLOG) };
     assert!(matches!(open(FASTLOG), Err(Error::Refused(refusal)) if refusal == expected));
     let wrong_old_path = case.path("n/raft.db");
     let opened =

@@ -146,9 +146,17 @@ impl<A: Adapter> Builder<A> {
     ///
     /// The check covers the directories of the new and the old log, and recognises a placeholder
     /// and a Raft log in redb. With `import_from`, it also recognises any redb or SQLite file, and
-    /// a store of RocksDB, LevelDB, sled, fjall, LMDB, raft-engine, raft-log or hiqlite-wal.
+    /// a store of RocksDB, LevelDB, sled, fjall, LMDB, raft-engine, raft-log or hiqlite-wal. In a shared
+    /// temporary directory, only the log's own placeholder and a store with its name count.
     pub fn beside(mut self, path: impl Into<PathBuf>) -> Builder<A> {
         self.settings.no_logs.push(normalised(path));
+        self
+    }
+
+    /// Opens a converted log although its redb source is still in use, to try FastLog on a copy. No node of
+    /// the real cluster may run on such a log, because the two logs have their own votes.
+    pub fn trial(mut self) -> Builder<A> {
+        self.settings.is_trial = true;
         self
     }
 

@@ -20,7 +20,7 @@ use crate::settings::{Purpose, Settings};
 use crate::tables_file;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Strategy};
-use raftlog_fastlog::{Batch, FastLog, Memory, Options, Refusal, Ticket};
+use raftlog_fastlog::{Batch, Error as EngineError, FastLog, Memory, Options, Refusal, Ticket};
 use raftlog_model::{GroupId, LogState};
 use raftlog_store_core::formats::embedded::{GroupLayout, NodeRecord, Siblings};
 use raftlog_vfs::{Fs, Vfs};
@@ -52,21 +52,33 @@ impl Log {
         Log::open(settings)
     }
 
-    /// Opens or creates the FastLog, without any check of the files beside it.
+    /// Opens or creates the FastLog, and checks no other file than the source of its conversion.
     pub(crate) fn open(settings: Settings) -> Result<Log, Error> {
         let new_group = settings.new_group()?;
-        let options = Options {
+        let mut options = Options {
             strategy: Some(Strategy::MemFirst),
             size_limit: settings.size_limit.or(settings.options.size_limit),
             ..settings.options.clone()
         };
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&settings.fs);
-        // `neighbours` has a check of its own, which can look into a redb file.
-        let engine = options.beside_other_logs().open_or_create(
+        for path in &settings.no_logs {
+            options = options.beside(path);
+        }
+        if settings.is_trial || settings.purpose != Purpose::Run {
+            options = options.trial();
+        }
+        // For a new log, `neighbours` has a check of its own, which knows more kinds of store.
+        let opened = options.beside_other_logs().open_or_create(
             vfs,
             Arc::clone(&settings.clock),
             &settings.path,
-        )?;
+        );
+        let engine = opened.map_err(|error| match error {
+            EngineError::Refused(Refusal::BesideSource { source_log, .. }) => {
+                node_record::usable_old_log(&source_log, &settings.path)
+            }
+            error => error.into(),
+        })?;
         // Free space now, because a node that a full disk has stopped may not get as far as its
         // next compaction. A failure does not stop the start, and `purge_error` reports it.
         let _shows_in_purge_error = engine.purge_if_full();

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::error::Error;
 use crate::files::{EXPORTED, Files, IMPORTED};
 use crate::settings::Settings;
+use raftlog_fastlog::is_shared_temporary_dir;
 use raftlog_store_core::api::RedbSchema;
 use raftlog_store_core::app_files::SQLITE_MAGIC;
 use raftlog_store_core::formats::redb::holds_log;
@@ -54,11 +55,15 @@ pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
         // A missing directory is created later, and the engine reports an inaccessible directory.
         let mut neighbours = settings.fs.list(dir).unwrap_or_default();
         neighbours.retain(|path| !is_accounted_for(settings, path));
+        let is_shared = is_shared_temporary_dir(settings.fs.as_ref(), dir);
         for path in &neighbours {
-            refuse_placeholder(settings, path)?;
+            refuse_placeholder(settings, path, is_shared)?;
         }
         if settings.has_neighbours {
             continue;
+        }
+        if is_shared {
+            neighbours.retain(|path| path.file_name() == new.file_stem());
         }
         if let Some(found) = find_other_log(settings, dir, &neighbours) {
             let what = format!(
@@ -79,8 +84,8 @@ pub(crate) fn is_declared(settings: &Settings, path: &Path) -> bool {
 }
 
 /// Refuses a placeholder at `path`. If it leads to the new log, that log has existed and is lost. If
-/// it leads elsewhere, it is accepted only with `beside_other_logs`.
-fn refuse_placeholder(settings: &Settings, path: &Path) -> Result<(), Error> {
+/// it leads elsewhere, it is accepted only with `beside_other_logs`, or in a shared directory.
+fn refuse_placeholder(settings: &Settings, path: &Path, is_shared: bool) -> Result<(), Error> {
     let fs = settings.fs.as_ref();
     let Some(placeholder) = Placeholder::at(fs, path) else { return Ok(()) };
     let old_log = placeholder.path.display();
@@ -91,7 +96,7 @@ fn refuse_placeholder(settings: &Settings, path: &Path) -> Result<(), Error> {
         );
         return Err(Error::refused(&settings.path, what));
     }
-    if settings.has_neighbours {
+    if settings.has_neighbours || is_shared {
         return Ok(());
     }
     let what = format!(

@@ -20,7 +20,7 @@ use raftlog_store_core::formats::embedded::NodeRecord;
 use raftlog_store_core::target::placeholder::Placeholder;
 use raftlog_vfs::parent_of;
 
-pub(crate) use refusals::{refuse_linked_copy, refuse_other_state, upgrade_step};
+pub(crate) use refusals::{refuse_linked_copy, refuse_other_state, upgrade_step, usable_old_log};
 
 /// The groups of `engine` with their states, sorted.
 pub(crate) fn groups_of(engine: &FastLog) -> impl Iterator<Item = (GroupId, GroupNo, LogState)> {
@@ -81,6 +81,8 @@ pub(crate) fn for_start(
         let was_ever_declared = earlier.is_state_declared || earlier.is_state_retired;
         record.is_state_retired = was_ever_declared && !record.is_state_declared;
         record.is_converted = earlier.is_converted;
+        record.source_entries.clone_from(&earlier.source_entries);
+        record.source_records.clone_from(&earlier.source_records);
         record.needs_base = earlier.needs_base;
         record.is_imported_whole = earlier.is_imported_whole;
     }

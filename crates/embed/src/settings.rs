@@ -76,6 +76,8 @@ pub(crate) struct Settings {
     pub(crate) allows_missing_snapshot: bool,
     /// Whether a new log may be created beside the logs of other stores.
     pub(crate) has_neighbours: bool,
+    /// See `Builder::trial`.
+    pub(crate) is_trial: bool,
     /// The paths beside the log that are not this node's log; see `Builder::beside`.
     pub(crate) no_logs: Vec<PathBuf>,
     /// Whether the program's own code reads the old store, as with `import_from`.
@@ -114,6 +116,7 @@ impl Settings {
             allows_lossy_codec: false,
             allows_missing_snapshot: false,
             has_neighbours: false,
+            is_trial: false,
             no_logs: Vec::new(),
             has_own_store: false,
             imported_groups: None,

@@ -56,6 +56,7 @@ pub mod placeholder;
 pub mod policy;
 mod read;
 mod record_store;
+mod redb_tables;
 mod replay;
 mod reports;
 mod running;
@@ -86,6 +87,8 @@ pub use log::FastLog;
 #[doc(hidden)]
 pub use log::REDB_LAYOUT_KEY;
 pub use neighbours::Neighbours;
+#[doc(hidden)]
+pub use neighbours::is_shared_temporary_dir;
 pub use options::{Fill, Memory, Options, PastCache, Stepping};
 #[doc(hidden)]
 pub use read::follow::{Followed, Follower, Visit};

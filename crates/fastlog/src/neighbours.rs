@@ -1,24 +1,26 @@
 //! Refuses to create a log if the node's real log may be somewhere else. A wrong path or a disk that is
 //! not mounted would otherwise give the node an empty log, with which it could vote twice in one term.
 //!
-//! Also refuses to open a converted log beside its source, on which the old build could still start.
+//! Also refuses to open a converted log while the old build could still start on its source.
 
-use std::ffi::OsStr;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::error::{Error, Refusal};
+use crate::node_record::{NodeRecord, moved_along};
 use crate::paths::is_same_place;
 use crate::placeholder::{self, Contents};
+use crate::redb_tables::row_count;
 use raftlog_model::IoError;
 use raftlog_vfs::os::{OsFs, OwnLocks};
-use raftlog_vfs::{Vfs, parent_of};
+use raftlog_vfs::{Fs, OpenMode, Vfs, parent_of};
 
 /// Follows the name of a store that an import has retired, and may be followed by a number.
 const IMPORTED_SUFFIX: &str = ".imported";
-/// Precedes the path of the source in the note of a converted group. The note is compact JSON, and this is
-/// the only part of it that the engine reads.
-const SOURCE_FIELD: &str = r#""old_log":""#;
+/// Of a source with a file for each group, so many files are examined.
+const SOURCE_FILES_MAX: usize = 64;
+/// The sticky bit, and the right of all users to write.
+const SHARED_MODE: u32 = 0o1002;
 
 /// What the application has declared about the files beside its log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,6 +28,7 @@ pub struct Neighbours {
     /// Files that are not this node's log.
     pub(crate) named: Vec<PathBuf>,
     pub(crate) allows_other_logs: bool,
+    pub(crate) is_trial: bool,
     /// The path of the log that the FastLog replaces. Its directory is searched too.
     pub(crate) old_log: Option<PathBuf>,
 }
@@ -44,29 +47,45 @@ impl Neighbours {
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 Err(error) => return Err(IoError::new("list", dir, error).into()),
             };
-            for path in &paths {
-                if !own_locks.covers(path) {
-                    self.check_file(vfs, path, new)?;
-                }
+            let is_shared = is_shared_temporary_dir(&OsFs, dir);
+            for path in paths.iter().filter(|path| !own_locks.covers(path)) {
+                let is_namesake = path.file_name() == new.file_stem();
+                let may_be_unrelated = self.allows_other_logs || (is_shared && !is_namesake);
+                self.check_file(vfs, path, new, may_be_unrelated)?;
             }
         }
         Ok(())
     }
 
-    /// Checks that the log in `dir`, of which a group has this `note`, is not beside the redb file from
-    /// which it was converted. A conversion in another directory may be a trial, and passes.
+    /// Checks that the old build cannot start on the redb log from which the log in `dir` was converted. A
+    /// group of that log has this `note`.
     pub(crate) fn check_source(&self, vfs: &dyn Vfs, dir: &Path, note: &[u8]) -> Result<(), Error> {
-        let Some(name) = source_name(note) else { return Ok(()) };
-        let source = dir.with_file_name(name);
-        if self.allows_other_logs || self.is_named(&source) {
+        let Some(record) = NodeRecord::in_note(note).filter(|_| !self.is_trial) else {
             return Ok(());
+        };
+        let Some(recorded) = record.path("old_log") else { return Ok(()) };
+        let beside = dir.with_file_name(recorded.file_name().unwrap_or_default());
+        let tables = SourceTables::of(&record);
+        let usable = if tables.entries.is_empty() {
+            // Earlier releases have recorded no tables, and let a log in another directory run.
+            Some(beside).filter(|path| !self.allows_other_logs && redb_header(vfs, path).is_some())
+        } else {
+            // The copy of a node has a file of its own, which may be a placeholder.
+            let moved = record.fastlog().map(|then| moved_along(&recorded, &then, dir));
+            let exists = |path: &PathBuf| {
+                vfs.list(path).is_ok() || placeholder::read_head(vfs, path).is_ok()
+            };
+            let source = moved.filter(exists).unwrap_or(recorded);
+            [beside, source]
+                .into_iter()
+                .find(|path| !self.is_named(path) && tables.are_at(vfs, path))
+        };
+        match usable.filter(|path| !self.is_named(path)) {
+            Some(source_log) => {
+                Err(Refusal::BesideSource { source_log, fastlog: dir.to_owned() }.into())
+            }
+            None => Ok(()),
         }
-        let Ok(head) = placeholder::read_head(vfs, &source) else { return Ok(()) };
-        let is_placeholder = Contents::parse(&OsFs, &source, &head).is_some();
-        if head.starts_with(&placeholder::MAGIC) && !is_placeholder {
-            return Err(Refusal::BesideSource { source_log: source }.into());
-        }
-        Ok(())
     }
 
     /// A [`Vfs`] cannot resolve links, so paths are resolved on the real file system. Paths that do not
@@ -75,7 +94,13 @@ impl Neighbours {
         self.named.iter().any(|named| is_same_place(&OsFs, named, path))
     }
 
-    fn check_file(&self, vfs: &dyn Vfs, path: &Path, new: &Path) -> Result<(), Error> {
+    fn check_file(
+        &self,
+        vfs: &dyn Vfs,
+        path: &Path,
+        new: &Path,
+        may_be_unrelated: bool,
+    ) -> Result<(), Error> {
         if self.is_named(path) || is_retired(path) {
             return Ok(());
         }
@@ -87,7 +112,7 @@ impl Neighbours {
             return Err(lost_log(path));
         }
         // A placeholder has this magic number too.
-        if head.starts_with(&placeholder::MAGIC) && !self.allows_other_logs {
+        if head.starts_with(&placeholder::MAGIC) && !may_be_unrelated {
             return Err(Refusal::OtherLog { found: path.to_owned() }.into());
         }
         Ok(())
@@ -104,11 +129,47 @@ pub(crate) fn lost_log(placeholder: &Path) -> Error {
     }
 }
 
-/// The file name of the source that the `note` of a converted group records.
-fn source_name(note: &[u8]) -> Option<&OsStr> {
-    let (_, rest) = str::from_utf8(note).ok()?.split_once(SOURCE_FIELD)?;
-    let (path, _) = rest.split_once('"')?;
-    Path::new(path).file_name()
+/// Whether `dir` is a directory such as `/tmp`, in which the files of other programs say nothing about a node.
+#[doc(hidden)]
+pub fn is_shared_temporary_dir(fs: &dyn Fs, dir: &Path) -> bool {
+    fs.metadata(dir).is_ok_and(|found| found.mode & SHARED_MODE == SHARED_MODE)
+}
+
+/// Some tables that had the log in the source of a conversion.
+struct SourceTables {
+    entries: Vec<String>,
+    records: Vec<String>,
+}
+
+impl SourceTables {
+    fn of(record: &NodeRecord<'_>) -> SourceTables {
+        SourceTables {
+            entries: record.names("source_entries"),
+            records: record.names("source_records"),
+        }
+    }
+
+    /// Whether the file at `path`, or a file in that directory, still has the log.
+    fn are_at(&self, vfs: &dyn Vfs, path: &Path) -> bool {
+        let files = vfs.list(path).unwrap_or_else(|_| vec![path.to_owned()]);
+        files.iter().take(SOURCE_FILES_MAX).any(|file| self.are_in(vfs, file))
+    }
+
+    /// A log may have purged all its entries. Without their table, the records are a state machine's.
+    fn are_in(&self, vfs: &dyn Vfs, path: &Path) -> bool {
+        let Some(header) = redb_header(vfs, path) else { return false };
+        let Ok(file) = vfs.open(path, OpenMode::Read) else { return false };
+        let rows = |table: &String| row_count(file.as_ref(), &header, table);
+        self.entries.iter().any(|table| rows(table).is_some())
+            && self.entries.iter().chain(&self.records).any(|table| rows(table) > Some(0))
+    }
+}
+
+/// The first page of the file at `path`, if that is a redb file and no placeholder.
+fn redb_header(vfs: &dyn Vfs, path: &Path) -> Option<Vec<u8>> {
+    let head = placeholder::read_head(vfs, path).ok()?;
+    let is_redb = head.starts_with(&placeholder::MAGIC) && placeholder::moved_to(&head).is_none();
+    is_redb.then_some(head)
 }
 
 fn is_retired(path: &Path) -> bool {

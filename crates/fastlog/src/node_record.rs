@@ -30,6 +30,22 @@ impl<'n> NodeRecord<'n> {
         let (_, rest) = self.0.split_once(&format!("\"{field}\":\""))?;
         rest_of_string(&mut rest.chars()).map(PathBuf::from)
     }
+
+    /// The list of strings in `field`; empty if there is none.
+    pub(crate) fn names(&self, field: &str) -> Vec<String> {
+        let Some((_, rest)) = self.0.split_once(&format!("\"{field}\":[")) else {
+            return Vec::new();
+        };
+        let mut rest = rest.chars();
+        let mut names = Vec::new();
+        while rest.next() == Some('"') {
+            names.extend(rest_of_string(&mut rest));
+            if rest.next() != Some(',') {
+                break;
+            }
+        }
+        names
+    }
 }
 
 /// Where the file `recorded` is, if it has moved along with a FastLog that went from `then` to `now`.

@@ -141,7 +141,7 @@ pub struct Options {
     pub archive: Option<Arc<dyn Archive>>,
     /// See [`Options::with_size_limit`].
     pub size_limit: Option<u64>,
-    /// See [`Options::beside`] and [`Options::beside_other_logs`].
+    /// See [`Options::beside`], [`Options::beside_other_logs`] and [`Options::trial`].
     pub neighbours: Neighbours,
 }
 
@@ -191,8 +191,10 @@ impl Options {
     ///
     /// No log is created beside a redb file or a placeholder that is not named here, because that file
     /// may show where the node's real log is. To find them, the first bytes of every other file in
-    /// the directory are read. A log that exists already is only refused beside the redb file from which
-    /// it was converted, unless that file is named here.
+    /// the directory are read. In a shared temporary directory, only a file with the log's own name counts.
+    ///
+    /// A log that exists already is only refused while the redb file from which it was converted still has
+    /// that log, unless that file is named here.
     #[must_use]
     pub fn beside(&self, path: impl AsRef<Path>) -> Options {
         let mut options = self.clone();
@@ -207,6 +209,15 @@ impl Options {
     pub fn beside_other_logs(&self) -> Options {
         let mut options = self.clone();
         options.neighbours.allows_other_logs = true;
+        options
+    }
+
+    /// Opens a converted log although its redb source is still in use, to try FastLog on a copy. No node of
+    /// the real cluster may run on such a log, because the two logs have their own votes.
+    #[must_use]
+    pub fn trial(&self) -> Options {
+        let mut options = self.clone();
+        options.neighbours.is_trial = true;
         options
     }
 

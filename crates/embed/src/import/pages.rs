@@ -1,6 +1,7 @@
 //! Verifies the page checksums of a store that the application's own code is about to read. redb does not
 //! verify them in a file that was closed, so a damaged row would get a fresh checksum in its copy.
 
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use crate::error::Error;
@@ -28,7 +29,7 @@ pub(super) fn refuse_damaged_redb(
         }
         // The pages of a file that is being written would look damaged.
         let _lock = lock_shared(fs, settings.clock.as_ref(), &path, PATIENCE)?;
-        match check_redb_pages(fs, &path) {
+        match check_redb_pages(fs, &path, &mut |_| ControlFlow::Continue(())) {
             Ok(()) => {}
             // Only the application can judge a file that raftlog does not read, such as one of redb 1.
             Err(StoreError::NotFound { .. } | StoreError::Unsupported { .. }) => {}

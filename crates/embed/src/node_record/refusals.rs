@@ -45,11 +45,17 @@ pub(crate) fn refuse_linked_copy(settings: &Settings, files: &AppFiles) -> Resul
 /// time, without the later writes and votes.
 fn refuse_usable_old_log(settings: &Settings, files: &AppFiles) -> Result<(), Error> {
     let fs = settings.fs.as_ref();
+    // The engine has checked the source of such a conversion.
+    let knows_source =
+        files.record.as_ref().is_some_and(|record| !record.source_entries.is_empty());
+    if knows_source || settings.is_trial {
+        return Ok(());
+    }
     let unrecorded = files.log_of_old_build(fs).filter(|path| !is_declared(settings, path));
     let Some(old_log) = files.old_log.as_ref().or(unrecorded.as_ref()) else {
         return Ok(());
     };
-    // A conversion into another directory may be a trial, which is meant to fall behind.
+    // Earlier releases let a conversion into another directory run.
     let is_beside = is_same_place(fs, parent_of(old_log), parent_of(&settings.path));
     if !is_beside || Placeholder::at(fs, old_log).is_some() {
         return Ok(());
@@ -57,14 +63,19 @@ fn refuse_usable_old_log(settings: &Settings, files: &AppFiles) -> Result<(), Er
     if !Files(&settings.fs).holds_data(old_log)? {
         return Ok(());
     }
+    Err(usable_old_log(old_log, &settings.path))
+}
+
+/// The refusal of a `fastlog` on whose `old_log` the old application could still start.
+pub(crate) fn usable_old_log(old_log: &Path, fastlog: &Path) -> Error {
     let what = format!(
         "expected a placeholder at {}, but found the old log. The old application could still start on \
          it, and vote twice. To disable the old log and keep this FastLog, {}. If this FastLog is only a \
-         test copy, move it to another directory",
+         test copy, open it with `trial()`",
         old_log.display(),
-        upgrade_step(old_log, &settings.path)
+        upgrade_step(old_log, fastlog)
     );
-    Err(Error::refused(&settings.path, what))
+    Error::refused(fastlog, what)
 }
 
 /// Refuses the store that the application declares for its state machine, if the recorded store

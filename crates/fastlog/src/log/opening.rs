@@ -44,7 +44,7 @@ impl FastLog {
     /// `NotFound`; `Locked` if another process is using the log; `Fault` if synced data is damaged
     /// or missing (the files are left unchanged); `Unsupported` for another format version, or for the
     /// log of a [`RecordStore`](crate::RecordStore); `Refused`
-    /// if the log was converted from a redb file that is still beside it; `Io`.
+    /// if the log was converted from a redb file that still has it (see [`Options::trial`]); `Io`.
     pub fn open(
         vfs: Arc<dyn Vfs>,
         clock: Arc<dyn Clock>,

@@ -234,3 +234,23 @@ fn no_crash_strands_a_new_node_or_loses_its_placeholder() {
         }
     }
 }
+
+#[test]
+fn in_a_shared_temporary_directory_only_the_files_of_the_log_itself_count() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let node = Node::new();
+    fs::set_permissions(node.path(""), fs::Permissions::from_mode(0o1777)).expect("changed");
+    node.write_redb(".tmpTwo");
+    node.open("log").expect("created");
+
+    node.write_redb("own.redb");
+    assert_eq!(
+        refused(node.open("own.redb.fastlog")),
+        Refusal::OtherLog { found: node.path("own.redb") }
+    );
+
+    node.start("new", "old").expect("starts");
+    fs::remove_dir_all(node.path("new")).expect("removed");
+    assert!(matches!(node.open("new"), Err(Error::NotFound { .. })));
+}

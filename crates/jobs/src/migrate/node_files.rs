@@ -54,6 +54,9 @@ impl Task<'_> {
         let mut record = NodeRecord::new(target.fs().as_ref(), fastlog, old_log, state);
         record.state_kind = state.map(|_| StoreKind::Redb);
         record.is_converted = true;
+        if replaces_source {
+            record.record_source(target.fs().as_ref(), source.store);
+        }
         record.has_placeholder = destined.is_some();
         Some(record)
     }

@@ -5,9 +5,11 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::api::Store;
 use crate::formats::embedded::GroupLayout;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::Whereabouts;
+use crate::formats::redb::tables_of_log;
 use crate::io::paths::{absolute, spelled_like};
 use raftlog_model::{IndexRange, LogIndex, LogState};
 use raftlog_vfs::{Fs, parent_of};
@@ -59,6 +61,13 @@ pub struct NodeRecord {
     /// Whether `import_redb` has copied every row of the imported store, so that a rollback needs nothing from it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_imported_whole: bool,
+    /// Some tables with entries in the source of a conversion. By these and the next, the engine sees
+    /// whether the file at `old_log` still has that log.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub source_entries: Vec<String>,
+    /// Some tables with the records of that log.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub source_records: Vec<String>,
 }
 
 impl NodeRecord {
@@ -77,6 +86,11 @@ impl NodeRecord {
             state: state.map(spell),
             ..NodeRecord::default()
         }
+    }
+
+    /// Records by which tables the engine recognises the redb log `source`.
+    pub fn record_source(&mut self, fs: &dyn Fs, source: &dyn Store) {
+        (self.source_entries, self.source_records) = tables_of_log(fs, source);
     }
 
     /// The checksums that the tables of the redb file had at the conversion, in either of its commits.

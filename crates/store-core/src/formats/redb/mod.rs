@@ -56,9 +56,10 @@ pub(crate) use format::recognise;
 pub use map_style::differ_in_style_only;
 pub(crate) use origin::note_for_other_format;
 pub use origin::origin;
+pub(crate) use read::tables_of_log;
 pub use read::{RedbStore, holds_log, uses_one_file_per_group};
 #[doc(hidden)]
-pub use read::{SAVEPOINTS, SignOfNoGroup, possible_logs, tables_of_file};
+pub use read::{SAVEPOINTS, SignOfNoGroup, possible_logs, savepoints_of_file, tables_of_file};
 pub(crate) use salvage::RedbDirectorySalvage;
 pub use salvage::RedbSalvage;
 #[doc(hidden)]

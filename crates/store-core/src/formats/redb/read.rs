@@ -7,9 +7,10 @@ mod check;
 mod open;
 mod probe;
 
+pub(crate) use probe::tables_of_log;
 pub use probe::{
-    SignOfNoGroup, holds_log, possible_logs, tables_of_file, tables_without_log,
-    uses_one_file_per_group,
+    SignOfNoGroup, holds_log, possible_logs, savepoints_of_file, tables_of_file,
+    tables_without_log, uses_one_file_per_group,
 };
 
 use std::any::Any;

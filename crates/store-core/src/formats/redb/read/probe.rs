@@ -1,13 +1,16 @@
 //! Answers questions about a redb file that may not hold a Raft log. No lock is taken.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::api::{RedbSchema, StoreError};
+use crate::api::{RedbSchema, Store, StoreError, StoreFile};
 use crate::formats::redb::described::{self, ConfirmedLayout, LogLayout};
+use crate::formats::redb::other_tables::RedbFile;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::read::RedbStore;
 use crate::formats::redb::search::{Log, lacks_entries, search};
-use crate::formats::redb::tables::Table;
+use crate::formats::redb::survey::SAVEPOINTS_TABLE;
+use crate::formats::redb::tables::{Table, read_tables};
 use crate::formats::redb::words::Words;
 use raftlog_vfs::Fs;
 
@@ -149,4 +152,43 @@ impl SignOfNoGroup {
         }
         Some(SignOfNoGroup::NoEntries)
     }
+}
+
+/// A few tables with the entries of the redb `log`, and a few with its records. Of a log with a file for each
+/// group, they are those of the first file.
+pub(crate) fn tables_of_log(fs: &dyn Fs, log: &dyn Store) -> (Vec<String>, Vec<String>) {
+    /// Every group of the FastLog stores these names.
+    const NAMES_MAX: usize = 3;
+    let names = |file: &RedbStore, has_entries: bool| {
+        let has_role = |table: &&Table| {
+            file.roles.of(&table.name).is_some_and(|role| role.is_log == has_entries)
+        };
+        file.tables
+            .iter()
+            .filter(has_role)
+            .take(NAMES_MAX)
+            .map(|table| table.name.clone())
+            .collect()
+    };
+    let both = |file: &RedbStore| (names(file, true), names(file, false));
+    if let Some(file) = RedbStore::behind(log) {
+        return both(file);
+    }
+    let open =
+        |file: &StoreFile| RedbStore::open(fs, &file.path, &RedbSchema::default(), None).ok();
+    log.files().first().and_then(open).as_ref().map(both).unwrap_or_default()
+}
+
+/// The ids of the persistent savepoints in the redb file at `path`. Empty if it cannot be read.
+pub fn savepoints_of_file(fs: &dyn Fs, path: &Path) -> BTreeSet<Vec<u8>> {
+    let mut ids = BTreeSet::new();
+    let Ok(file) = RedbFile::open(fs, path) else { return ids };
+    let (tables, _faults) = read_tables(&file.pages, file.commit.system).unwrap_or_default();
+    for table in tables.iter().filter(|table| table.name == SAVEPOINTS_TABLE) {
+        let _damage_hides_the_rest = file.rows(table, &mut |id, _| {
+            ids.insert(id.to_vec());
+            Ok(())
+        });
+    }
+    ids
 }
