@@ -20,6 +20,8 @@
 #   ROLLBACK_BY_EXPORT
 #                 yes, if the application rolls back with export_to, which settles these questions
 #   OWN_RECORDS   yes, to convert with --own-records, which has no questions
+#   ALLOW_OUTSIDE yes, if a symbolic link leads from DATA to the log on another disk, and DATA is
+#                 not a copy
 #
 # Before STOP, the script rehearses the backup and the conversion on a live copy, to find a missing
 # layout, answer, consent, permission or space. Any failure ends the script, unless only the live
@@ -63,6 +65,7 @@ main() {
         check_converted_node
     else
         check_paths
+        check_outside
         rehearse
         set_earlier_copy_aside
         set_earlier_archive_aside
@@ -84,18 +87,13 @@ For --redb-group-pattern and --redb-logs-table, set GROUP_PATTERN and LOGS_TABLE
 For --redb-key, set KEYS. For --rollback-by-export or --own-records, set ROLLBACK_BY_EXPORT=yes or OWN_RECORDS=yes."
 archive_report=
 
-# check_switch NAME VALUE. Any value would set the flag, even "no".
-check_switch() {
-    case $2 in
-        '' | yes) ;;
-        *) refuse "$EXIT_USAGE" "$1 is $2, but must be yes or unset." ;;
-    esac
-}
-
 choose_paths() {
     [ -e "$LOG" ] || refuse_file "$EXIT_NOT_FOUND" "LOG is $LOG, which does not exist."
     moved_to=$(current_fastlog) || moved_to=
+    # raftlog keeps a FastLog that the command names, even an unused trial.
+    named_target=${NEW_LOG:-}
     NEW_LOG=${NEW_LOG:-$LOG.fastlog}
+    [ -d "$NEW_LOG" ] || named_target=$NEW_LOG
     source_log=$LOG
     target_log=$NEW_LOG
     backed_up=$DATA
@@ -117,7 +115,8 @@ migrate() {
     for key in ${KEYS:-}; do
         set -- "$@" --redb-key "$key"
     done
-    with_layout raftlog_without_undo migrate "$LOG" "$NEW_LOG" --to fastlog --in-place --strict \
+    with_layout raftlog_without_undo migrate "$LOG" ${named_target:+"$named_target"} --to fastlog \
+        --in-place --strict ${ALLOW_OUTSIDE:+--allow-loss other-files} \
         ${STATE:+--other-tables-to "$STATE"} ${ROLLBACK_BY_EXPORT:+--rollback-by-export} \
         ${OWN_RECORDS:+--own-records} "$@"
 }
@@ -165,15 +164,6 @@ prepare_repetition() {
     elif ! is_marked_unconverted; then
         say "Before you repeat the script, move $archive elsewhere." >&2
     fi
-}
-
-# The log may be behind a link in DATA, so each directory in its path is checked.
-is_log_in_data() {
-    step=$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)/$(basename "$LOG")
-    until is_inside "$DATA" "$step"; do
-        [ "$step" != "$(dirname "$step")" ] || return 1
-        step=$(dirname "$step")
-    done
 }
 
 rehearse_backup() {
@@ -388,7 +378,34 @@ read_arguments() {
     : "${BACKUPS:?is the directory for backups: set it}"
     STOP=${STOP:-true}
     START=${START:-true}
+    check_switch ALLOW_OUTSIDE "${ALLOW_OUTSIDE:-}"
     require_command raftlog
+}
+
+# check_switch NAME VALUE. Any value would set the flag, even "no".
+check_switch() {
+    case $2 in
+        '' | yes) ;;
+        *) refuse "$EXIT_USAGE" "$1 is $2, but must be yes or unset." ;;
+    esac
+}
+
+# raftlog gets the path of the log, and so does not see a link on the way from DATA to that path.
+check_outside() {
+    if [ -z "${ALLOW_OUTSIDE:-}" ] && is_log_in_data && ! is_inside "$DATA" "$LOG"; then
+        refuse "$EXIT_REFUSED" "A symbolic link leads from $DATA to $(realpath "$LOG").
+If DATA is a copy, the script would change the original: make the copy with cp -aL.
+Otherwise set ALLOW_OUTSIDE=yes."
+    fi
+}
+
+# The log may be behind a link in DATA, so each directory in its path is checked.
+is_log_in_data() {
+    step=$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)/$(basename "$LOG")
+    until is_inside "$DATA" "$step"; do
+        [ "$step" != "$(dirname "$step")" ] || return 1
+        step=$(dirname "$step")
+    done
 }
 
 # The locks are file descriptors 7 to 9, which are closed for STOP and START. raftlog inherits

@@ -17,6 +17,8 @@
 #   LAYOUT        only to correct the layout that the FastLog records: the file for --redb-layout
 #   KEYS          only if the FastLog does not record the roles of some keys: the values of
 #                 --redb-key, such as "purged=KEY no-vote=0"
+#   ALLOW_OUTSIDE yes, if a symbolic link leads from DATA to the log on another disk, and DATA is
+#                 not a copy
 #
 # Before STOP, the script rehearses the backup and the conversion on a live copy, to find a missing
 # layout, consent, permission or space. Any failure ends the script, unless only the live copy has
@@ -64,6 +66,7 @@ main() {
         find_earlier_archive
     else
         check_paths
+        check_outside
         rehearse
         set_earlier_copy_aside
         choose_archive
@@ -109,7 +112,7 @@ migrate() {
     elif [ -n "${REDB_FORMAT:-}" ]; then
         set -- "$@" --redb-format "$REDB_FORMAT"
     fi
-    raftlog_without_undo migrate "$NEW_LOG" "$LOG" --to redb --in-place \
+    raftlog_without_undo migrate "$NEW_LOG" "$LOG" --to redb --in-place ${ALLOW_OUTSIDE:+--allow-loss other-files} \
         ${SCHEMA:+--to-redb-schema "$SCHEMA"} ${LAYOUT:+--redb-layout "$LAYOUT"} "$@"
 }
 
@@ -361,7 +364,34 @@ read_arguments() {
     : "${BACKUPS:?is the directory for backups: set it}"
     STOP=${STOP:-true}
     START=${START:-true}
+    check_switch ALLOW_OUTSIDE "${ALLOW_OUTSIDE:-}"
     require_command raftlog
+}
+
+# check_switch NAME VALUE. Any value would set the flag, even "no".
+check_switch() {
+    case $2 in
+        '' | yes) ;;
+        *) refuse "$EXIT_USAGE" "$1 is $2, but must be yes or unset." ;;
+    esac
+}
+
+# raftlog gets the path of the log, and so does not see a link on the way from DATA to that path.
+check_outside() {
+    if [ -z "${ALLOW_OUTSIDE:-}" ] && is_log_in_data && ! is_inside "$DATA" "$LOG"; then
+        refuse "$EXIT_REFUSED" "A symbolic link leads from $DATA to $(realpath "$LOG").
+If DATA is a copy, the script would change the original: make the copy with cp -aL.
+Otherwise set ALLOW_OUTSIDE=yes."
+    fi
+}
+
+# The log may be behind a link in DATA, so each directory in its path is checked.
+is_log_in_data() {
+    step=$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)/$(basename "$LOG")
+    until is_inside "$DATA" "$step"; do
+        [ "$step" != "$(dirname "$step")" ] || return 1
+        step=$(dirname "$step")
+    done
 }
 
 # The locks are file descriptors 7 to 9, which are closed for STOP and START. raftlog inherits

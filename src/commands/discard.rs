@@ -200,6 +200,10 @@ fn failure_of(error: Error, arguments: &Discard, context: &Context) -> Box<Failu
             elsewhere,
             step_to_accept(Losses::ENTRIES, context),
         ]),
+        gate::Error::OnlySavepoints(_) => Failure::new(Kind::Loss, message).hints([
+            elsewhere,
+            Step::both("if the application no longer needs them", context.rerun_with("--allow-loss")),
+        ]),
         gate::Error::UnsavedWrites(_) => Failure::new(Kind::Loss, message)
             .hints([elsewhere, step_to_accept(Losses::ENTRIES, context)]),
         other => refusal(other, context),

@@ -476,6 +476,13 @@ pub fn refusal(error: gate::Error, context: &Context) -> Box<Failure> {
     match error {
         gate::Error::Change(error) => failure(error, context),
         gate::Error::Consent(judged) => for_consent(&judged, context),
+        gate::Error::Outside(_) => refused.hints([
+            Step::say("make a trial copy with cp -aL, which copies the files behind the links"),
+            Step::both(
+                "if this is the node itself",
+                context.rerun_with("--allow-loss other-files"),
+            ),
+        ]),
         gate::Error::Unreadable { server, format } => {
             let instead = server.format_instead_of(format).map(|other| {
                 let command = if context.has("to") {

@@ -12,7 +12,7 @@ pub struct LossArgs {
     ///
     /// A conversion has further names, such as appended-at: a refusal prints them, and `raftlog
     /// explain` describes them. Files of another member or cluster also need the value identity,
-    /// and files that may be another program's, or that a backup lacks, need other-files. all
+    /// and files behind a link out of the node, or that a backup lacks, need other-files. all
     /// includes neither.
     #[arg(long, value_name = "LOSS", value_delimiter = ',', num_args = 0..=1)]
     #[arg(default_missing_value = "all", hide_possible_values = true, value_parser = parser())]
@@ -26,6 +26,7 @@ pub enum Consent {
     Vote,
     Identity,
     OtherFiles,
+    Contents,
     All,
     /// Something that the target of a conversion cannot hold.
     Conversion(LossName),
@@ -33,8 +34,14 @@ pub enum Consent {
 
 impl Consent {
     fn values() -> impl Iterator<Item = Consent> {
-        let general =
-            [Consent::Entries, Consent::Vote, Consent::Identity, Consent::OtherFiles, Consent::All];
+        let general = [
+            Consent::Entries,
+            Consent::Vote,
+            Consent::Identity,
+            Consent::OtherFiles,
+            Consent::Contents,
+            Consent::All,
+        ];
         general.into_iter().chain(LossName::ALL.iter().copied().map(Consent::Conversion))
     }
 
@@ -44,6 +51,7 @@ impl Consent {
             Consent::Vote => "vote",
             Consent::Identity => "identity",
             Consent::OtherFiles => "other-files",
+            Consent::Contents => "contents",
             Consent::All => "all",
             Consent::Conversion(loss) => loss.as_str(),
         }
@@ -69,6 +77,7 @@ impl Consent {
             Consent::Vote => Losses::VOTE,
             Consent::Identity => Losses::IDENTITY,
             Consent::OtherFiles => Losses::OTHER_FILES,
+            Consent::Contents => Losses::CONTENTS,
             Consent::All => Losses::ALL,
             Consent::Conversion(_) => Losses::NONE,
         }
@@ -78,7 +87,7 @@ impl Consent {
         match self {
             Consent::Entries => matches!(loss, LossName::Hole | LossName::Payloads),
             Consent::Vote => matches!(loss, LossName::Term | LossName::VoteCandidate),
-            Consent::Identity | Consent::OtherFiles => false,
+            Consent::Identity | Consent::OtherFiles | Consent::Contents => false,
             Consent::All => true,
             Consent::Conversion(named) => named == loss,
         }
@@ -94,6 +103,10 @@ impl LossArgs {
     /// The flag that allows only the loss with this `name`.
     pub fn named(name: &str) -> LossArgs {
         LossArgs { allow_loss: Vec::from_iter(Consent::named(name)) }
+    }
+
+    pub fn add(&mut self, consent: Consent) {
+        self.allow_loss.push(consent);
     }
 
     /// What a change to a node may lose.

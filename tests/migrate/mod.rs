@@ -8,6 +8,7 @@ mod early_sync;
 mod in_place;
 mod planted;
 mod scripts;
+mod trials;
 
 use std::cell::Cell;
 use std::path::Path;

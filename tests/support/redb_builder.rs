@@ -1,5 +1,6 @@
 //! Writes redb files with the redb crate, in file format 2 or 3.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 use serde_json::json;
@@ -62,6 +63,23 @@ pub fn openraft_json(last: u64) -> Rows {
 pub fn openraft_postcard(last: u64) -> Rows {
     let entry = |index: u64| [&[3u8, 1][..], &varint_of(index), &[u8::from(index > 1)]].concat();
     (1..=last).map(|index| (index, entry(index))).collect()
+}
+
+/// Writes the log of an application with its own Raft: these `entries` of term 3, a vote, a purge mark if the log
+/// begins later, and further `tables`, of which `conf` has the records.
+pub fn write_own_raft(path: &Path, entries: RangeInclusive<u64>, tables: &[(&str, TextRows)]) {
+    let number = |number: u64| number.to_le_bytes().to_vec();
+    let row = |index: u64| {
+        let command = format!("set k{index:04}").into_bytes();
+        (index, [number(index), number(3), number(command.len() as u64), command].concat())
+    };
+    let mut records = vec![("current_term", number(3)), ("voted_for", number(2))];
+    if *entries.start() > 1 {
+        records.extend([("purged_index", number(entries.start() - 1)), ("purged_term", number(3))]);
+    }
+    std::fs::create_dir_all(path.parent().expect("directory")).expect("directory");
+    let tables = [&[("conf", records)], tables].concat();
+    write_redb(path, &[("logs", entries.map(row).collect())], &tables);
 }
 
 /// A leader's vote as openraft stores it in JSON.

@@ -79,12 +79,25 @@ pub struct Losses {
     pub identity: bool,
     /// Files outside the node, behind a symbolic link, that may belong to another program.
     pub other_files: bool,
+    /// Tables that shared a redb file with the log.
+    pub other_tables: bool,
+    /// The state machine that belongs into such a file, or its newest part.
+    pub state_machine: bool,
+    /// Files and rows beside the log, which a restore gives other contents. Consent to `entries` includes it.
+    pub contents: bool,
 }
 
 impl Losses {
     /// Nothing is lost.
-    pub const NONE: Losses =
-        Losses { entries: false, vote: false, identity: false, other_files: false };
+    pub const NONE: Losses = Losses {
+        entries: false,
+        vote: false,
+        identity: false,
+        other_files: false,
+        other_tables: false,
+        state_machine: false,
+        contents: false,
+    };
     /// Only entries are lost.
     pub const ENTRIES: Losses = Losses { entries: true, ..Losses::NONE };
     /// Only the term or the vote is lost.
@@ -95,6 +108,17 @@ impl Losses {
     pub const IDENTITY: Losses = Losses { identity: true, ..Losses::NONE };
     /// Only files that may belong to another program are lost.
     pub const OTHER_FILES: Losses = Losses { other_files: true, ..Losses::NONE };
+    /// Only the other tables are lost.
+    pub const OTHER_TABLES: Losses = Losses { other_tables: true, ..Losses::NONE };
+    /// Only the state machine is lost.
+    pub const STATE_MACHINE: Losses = Losses { state_machine: true, ..Losses::NONE };
+    /// Only the present contents of other files and rows are lost.
+    pub const CONTENTS: Losses = Losses { contents: true, ..Losses::NONE };
+
+    /// Whether data of the application is lost, in the log or beside it.
+    pub fn has_data(self) -> bool {
+        self.entries || self.other_tables || self.state_machine || self.contents
+    }
 
     /// The losses of two changes together.
     pub fn and(self, other: Losses) -> Losses {
@@ -103,6 +127,9 @@ impl Losses {
             vote: self.vote || other.vote,
             identity: self.identity || other.identity,
             other_files: self.other_files || other.other_files,
+            other_tables: self.other_tables || other.other_tables,
+            state_machine: self.state_machine || other.state_machine,
+            contents: self.contents || other.contents,
         }
     }
 
@@ -113,6 +140,9 @@ impl Losses {
             vote: self.vote && !allowed.vote,
             identity: self.identity && !allowed.identity,
             other_files: self.other_files && !allowed.other_files,
+            other_tables: self.other_tables && !allowed.other_tables,
+            state_machine: self.state_machine && !allowed.state_machine,
+            contents: self.contents && !allowed.contents && !allowed.entries,
         }
     }
 
@@ -123,6 +153,9 @@ impl Losses {
             (self.vote, "vote"),
             (self.identity, "identity"),
             (self.other_files, "other-files"),
+            (self.other_tables, "other-tables"),
+            (self.state_machine, "state-machine"),
+            (self.contents, "contents"),
         ];
         all.into_iter().filter_map(|(is_lost, name)| is_lost.then_some(name)).collect()
     }

@@ -24,13 +24,25 @@ use crate::ui::session::{Answer, Session};
 use crate::ui::step::{Next, Step};
 use crate::vfs::parent_of;
 
-/// `migrate --in-place`.
+/// `migrate --in-place`. Its JSON has a result even if nothing is copied.
 pub(super) fn in_place(
     session: &Session,
     job: &Job,
     path: &Path,
     answer: &mut Answer<Migrated>,
 ) -> Result<()> {
+    convert(session, job, path, answer)?;
+    if answer.result.is_none() {
+        let named = job.target.as_deref().unwrap_or(path);
+        let found =
+            session.node(named).ok().and_then(|node| Some(node.description()?.store.clone()));
+        let log = found.as_deref().unwrap_or(named);
+        answer.result = Some(Migrated::of_existing_log(log, job.request.to, None));
+    }
+    Ok(())
+}
+
+fn convert(session: &Session, job: &Job, path: &Path, answer: &mut Answer<Migrated>) -> Result<()> {
     let dry_run = job.request.dry_run;
     let mut conversion = Conversion::to(job.request.to);
     conversion.request = job.request.clone();
@@ -132,6 +144,9 @@ fn on_converted_node(
         rollback = Rollback::of(session, opened.into(), &conversion.request);
     }
     questions::refuse_open(session, job, path, rollback.as_ref())?;
+    let level = opened.store.default_durability().unwrap_or_default();
+    let kept = Migrated::of_existing_log(&opened.description.store, Format::FastLog, Some(level));
+    answer.result = Some(Migrated { rollback: rollback.clone(), ..kept });
     if let Some(answers) = answers {
         return answering::record(conversion, &answers, rollback, original, node, answer);
     }

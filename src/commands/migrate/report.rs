@@ -94,6 +94,7 @@ pub(super) fn report(
         unconfirmed,
         rollback,
         durability: level.map(Durability::as_i8),
+        keeps_existing_log: false,
     });
     answer.findings = findings;
 }

@@ -7,7 +7,7 @@ use crate::commands::migrate::questions;
 use crate::in_place::{Conversion, Refusal, Retirement, TwoLogs};
 use crate::model::change::Losses;
 use crate::store::embedded::StoreKind;
-use crate::store::open::app_files::{is_same_place, kind_of_store};
+use crate::store::open::app_files::kind_of_store;
 use crate::store::target::placeholder::Placeholder;
 use crate::store::{Format, Input, OpenStore, Recognised, unused_name};
 use crate::ui::changing::InPlace;
@@ -16,7 +16,7 @@ use crate::ui::quote::quoted_path;
 use crate::ui::report::migration::Migrated;
 use crate::ui::report::rollback::Rollback;
 use crate::ui::report::table::detail;
-use crate::ui::report::{findings, words};
+use crate::ui::report::{durability, findings, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::ui::{errors, location};
@@ -43,10 +43,13 @@ pub(super) fn retire(
     let rollback = retirement.obstacles.as_deref().map(Rollback::new);
     questions::refuse_open(session, job, &logs.fastlog, rollback.as_ref())?;
     let origin = node.origin.clone();
-    let changed = node.at_gate(Losses::NONE, |gate, lease, observer| {
+    let changed = node.at_gate(job.allowed_beside_copy, |gate, lease, observer| {
         retirement.run(&gate, lease, &origin, observer)
     })?;
+    let level = retirement.durability();
     drop(retirement);
+    let kept = Migrated::of_existing_log(&logs.fastlog, Format::FastLog, Some(level));
+    answer.result = Some(Migrated { rollback: rollback.clone(), ..kept });
     let (verdict, verb) = if job.request.dry_run {
         (session.out.strong("plan"), "will be")
     } else {
@@ -57,6 +60,7 @@ pub(super) fn retire(
         words::path(&logs.fastlog),
         words::path(&logs.old_log)
     );
+    answer.text += &durability::detail_line(Some(level));
     if let Some(rollback) = rollback.filter(|rollback| rollback.open_count() > 0) {
         for note in rollback.notes(!session.out.is_brief) {
             answer.text += &detail("note", &words::escaped_except_backslashes(&note));
@@ -98,7 +102,7 @@ fn refuse_warnings(session: &Session, fastlog: &Path, answer: &mut Answer<Migrat
     Err(Failure::new(Kind::Damaged, message).hints([Step::both("to keep it nevertheless", again)]))
 }
 
-/// The step that puts a FastLog to use which was written to `target`, beside its redb log.
+/// The step that puts a FastLog to use which was written to `target`. It does not open before that.
 pub(super) fn step_after_copy(
     session: &Session,
     job: &Job,
@@ -108,12 +112,11 @@ pub(super) fn step_after_copy(
     let fs = session.fs.as_ref();
     let leaves_redb = source.format == Format::Redb && job.request.to == Format::FastLog;
     let is_whole_file = job.request.group.is_none() && fs.list(&source.store).is_err();
-    let is_beside = is_same_place(fs, parent_of(&source.store), parent_of(target));
-    if !leaves_redb || !is_whole_file || !is_beside {
+    if !leaves_redb || !is_whole_file {
         return None;
     }
     let say = "before you start on FastLog, replace the redb file with a placeholder, unless the \
-        application imports it";
+        application imports it or this is a trial";
     let flags = format!(" {} --to fastlog --in-place", quoted_path(target));
     Some(Step::both(say, location::command("migrate", &source.store, &flags)))
 }

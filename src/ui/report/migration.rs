@@ -1,10 +1,13 @@
 //! Shows the plan and the result of `migrate` as text.
 
+use std::path::Path;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::migrate::{GroupPlan, Migration, Plan, Unconfirmed};
-use crate::model::{Code, Findings, IndexRange};
+use crate::model::{Code, Durability, Findings, IndexRange};
+use crate::store::Format;
 use crate::ui::report::rollback::Rollback;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
@@ -24,6 +27,37 @@ pub(crate) struct Migrated {
     /// For a fastlog target: the durability level with which it opens, which is -1, 0 or 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) durability: Option<i8>,
+    /// Whether the node keeps a log that an earlier run has written. The plan then has no groups.
+    pub(crate) keeps_existing_log: bool,
+}
+
+impl Migrated {
+    /// The result of a run that has copied nothing, because the node's log at `path` is in `format`.
+    pub(crate) fn of_existing_log(
+        path: &Path,
+        format: Format,
+        durability: Option<Durability>,
+    ) -> Migrated {
+        let plan = Plan {
+            from: format.to_string(),
+            to: format.to_string(),
+            target: path.to_string_lossy().into_owned(),
+            groups: Vec::new(),
+            losses: Vec::new(),
+            accepted: Vec::new(),
+            notes: Vec::new(),
+            space_needed_bytes: 0,
+            space_free_bytes: None,
+            is_unconfirmed: false,
+        };
+        Migrated {
+            migration: Migration { plan, copied: None, compared: None },
+            unconfirmed: Vec::new(),
+            rollback: None,
+            durability: durability.map(Durability::as_i8),
+            keeps_existing_log: true,
+        }
+    }
 }
 
 /// The lines that precede the result of a rollback, if the application may be unable to read it.

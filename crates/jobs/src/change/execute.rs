@@ -130,7 +130,7 @@ impl Lease<'_> {
             unix_s: self.clock.wall().as_secs(),
             conditions: change.conditions.clone(),
             keeps_elsewhere: change.keep_in.is_some(),
-            loses_entries: change.losses.entries,
+            loses_entries: change.losses.has_data(),
             converts: Some(change.converts),
             ends: change.may_go_back().then(|| change.ends.clone()),
             needs_leader: Some(change.needs_leader),

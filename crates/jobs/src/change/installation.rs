@@ -44,6 +44,8 @@ pub struct Installation {
     pub set_aside: Vec<PathBuf>,
     /// What the node lacks afterwards.
     pub losses: Losses,
+    /// Whether the path of the new log has a FastLog that no application has opened, which is replaced.
+    pub replaces_trial: bool,
 }
 
 impl Installation {
@@ -144,7 +146,7 @@ impl Installation {
             let is_free = children(fs, &at).is_ok_and(|names| names.is_empty())
                 || fs.metadata(&at).is_err()
                 || placeholder::read(fs, &at).is_ok_and(|target| target.is_some());
-            if !is_free && !is_in_place {
+            if !is_free && !is_in_place && !self.replaces_trial {
                 let why = "the new log must be installed at this path, but the path already exists";
                 return Err(Error::Unfit(at, why));
             }

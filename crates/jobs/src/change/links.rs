@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::change::files::text;
-use crate::change::{Changed, Node};
+use crate::change::{Change, Changed, Node};
 use crate::store::journal::{Recorded, Status, resolved};
 use crate::store::servers::may_be_application;
 use crate::vfs::{FileKind, parent_of};
@@ -41,6 +41,15 @@ impl Node {
             outside.retain(|path| targets.iter().any(|target| path.starts_with(target)));
         }
         outside.iter().map(text).collect()
+    }
+
+    /// The paths behind links that `change` may touch only with consent, because this node may be a copy.
+    pub(crate) fn shared_paths_of(&self, change: &Change) -> Vec<String> {
+        let Some(own) = &change.own_outside else { return Vec::new() };
+        let own = Vec::from_iter(own.iter().map(|path| self.resolved(path)));
+        let mut shared = self.behind_links(&Changed::planned(change).paths);
+        shared.retain(|path| !own.iter().any(|own| Path::new(path).starts_with(own)));
+        shared
     }
 
     /// Fills in [`Changed::behind_links`].

@@ -130,6 +130,9 @@ pub struct Change {
     pub(crate) converts: bool,
     /// The paths outside the node that it changes, and that may belong to another program.
     pub(crate) other_files: Vec<PathBuf>,
+    /// For a conversion or a rollback, which needs consent to change a path behind a link that leaves the
+    /// node: the paths that need none.
+    pub(crate) own_outside: Option<Vec<PathBuf>>,
     /// See [`Change::later_files`].
     pub(crate) later_files: Vec<PathBuf>,
     /// Set if raftlog reads no log in the new files. Any file of this directory may then be Raft state.
@@ -141,6 +144,8 @@ pub struct Change {
     pub(crate) groups_that_lose_position: Vec<crate::model::GroupId>,
     /// Whether a restore replaces a file besides the log.
     pub(crate) replaces_other_file: bool,
+    /// The files that a restore gives other contents, and that no comparison of the logs covers.
+    pub(crate) replaced_files: Vec<PathBuf>,
     /// See [`Journal::redb_layout`](crate::store::journal::Journal::redb_layout).
     pub(crate) redb_layout: Option<ConfirmedLayout>,
     /// See [`Journal::is_unconfirmed`](crate::store::journal::Journal::is_unconfirmed).
@@ -237,7 +242,7 @@ impl Change {
 
     /// Whether the node may afterwards lack entries that it once had, even if its present files lose none.
     fn may_go_back(&self) -> bool {
-        self.losses.entries || !self.conditions.is_empty() || self.is_backup()
+        self.losses.has_data() || !self.conditions.is_empty() || self.is_backup()
     }
 
     /// Whether the new files are from a backup.
@@ -304,7 +309,8 @@ pub struct Changed {
     pub behind_links: Vec<String>,
     /// The directories and files that hold the old contents.
     pub kept: Vec<String>,
-    /// What the node has given up: any of `entries`, `vote`, `identity` and `other-files`.
+    /// What the node has given up: any of `entries`, `vote`, `identity`, `other-files`, `other-tables`,
+    /// `state-machine` and `contents`.
     pub loses: Vec<&'static str>,
     /// What the operator must observe when starting the server.
     pub conditions: Vec<String>,

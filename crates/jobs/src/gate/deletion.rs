@@ -14,6 +14,7 @@
 //! 4. If a repair has found intact writes after the damage, it must have saved them in a script
 //!    (`UnsavedWrites`), and that script must have run to its end (`LaterWrites`).
 //! 5. The node's log must continue the old logs (`NotContinued`, `OnlySnapshot`): see `continuation`.
+//! 6. No old redb file may have a persistent savepoint that the node's own files lack (`OnlySavepoints`).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ use crate::state_store;
 use crate::store::journal::{Recorded, Status};
 use crate::store::open::kept_log;
 use crate::store::redb::described::ConfirmedLayout;
+use crate::store::redb::savepoints_of_file;
 use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
 use crate::verify::{self, Problem, Report};
 use crate::vfs::Fs;
@@ -42,7 +44,7 @@ impl Gate<'_> {
     ///
     /// # Errors
     /// `Damaged`, `NoStateMachine`, `OtherStateMachine`, `OnlyCopy`, `NotContinued`, `OnlySnapshot`,
-    /// `LaterWrites` or `UnsavedWrites`, or if a file cannot be read.
+    /// `LaterWrites`, `UnsavedWrites` or `OnlySavepoints`, or if a file cannot be read.
     pub(crate) fn check_deletion(
         &self,
         node: &Node,
@@ -92,7 +94,9 @@ impl Gate<'_> {
             Some(Arc::clone(self.fs))
         };
         let with_old_files = newest_first.filter(|change| has_old_files(change));
-        gate.require_continuation(node, node_fs, with_old_files, observer)
+        let removed_groups = gate.require_continuation(node, node_fs, with_old_files, observer)?;
+        require_savepoints(fs, node, &old_logs)?;
+        Ok(removed_groups)
     }
 
     /// Fails if the log at `path` or its state machine has errors. A log that a running server has locked
@@ -109,7 +113,11 @@ impl Gate<'_> {
         if report.is_stopped() {
             return Err(StoreError::Stopped.into());
         }
-        if start::has_errors(&report) && !is_locked(&report) {
+        let does_not_start = report
+            .start
+            .as_ref()
+            .is_some_and(|start| start.server.is_none() && start.answer == verify::Answer::No);
+        if (start::has_errors(&report) || does_not_start) && !is_locked(&report) {
             return Err(Error::Damaged);
         }
         if report.description().is_some_and(|log| log.format == Format::FastLog) {
@@ -152,6 +160,24 @@ impl Gate<'_> {
             Err(_) => Err(Error::NoStateMachine),
         }
     }
+}
+
+/// A conversion copies no savepoint, so the application can return to one only in the `old_files`.
+fn require_savepoints(fs: &dyn Fs, node: &Node, old_files: &[PathBuf]) -> Result<(), Error> {
+    let files_at = |path: &PathBuf| fs.list(path).unwrap_or_else(|_| vec![path.clone()]);
+    for file in old_files.iter().flat_map(files_at) {
+        let mut savepoints = savepoints_of_file(fs, &file);
+        if savepoints.is_empty() {
+            continue;
+        }
+        for own in node.watched().iter().flat_map(files_at) {
+            savepoints = &savepoints - &savepoints_of_file(fs, &own);
+        }
+        if !savepoints.is_empty() {
+            return Err(Error::OnlySavepoints(file));
+        }
+    }
+    Ok(())
 }
 
 /// The consent to a repair does not cover the intact writes that it has saved for later.

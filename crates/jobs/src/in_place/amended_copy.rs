@@ -78,7 +78,7 @@ fn append_states(fs: &Arc<dyn Fs>, dir: &Path, amend: Amendment<'_>) -> Result<(
         ..Options::default()
     };
     // The redb file is retired by the change that installs this copy.
-    let log = FastLog::open_to_amend(vfs, Arc::new(OsClock), dir, &options.beside_other_logs())?;
+    let log = FastLog::open_to_amend(vfs, Arc::new(OsClock), dir, &options.trial())?;
     for (group, number) in log.groups() {
         let Some(stored) = log.state(number) else { continue };
         let mut state = as_read(stored.clone());

@@ -1,15 +1,15 @@
 //! Converts the log of a stopped node in place, or rolls it back, as `raftlog migrate --in-place` does.
 //!
 //! The node is locked, the copy is compared with the log, and the replaced files are kept in the node's
-//! folder `.raftlog`. After a crash, the same call finishes the change. If the FastLog already lies beside
-//! the redb file, it is kept, and only that file is retired. If the node is already converted, the FastLog
+//! folder `.raftlog`. After a crash, the same call finishes the change. If the application has already run on a FastLog beside
+//! the redb file, or the call names one, it is kept, and only that file is retired. If the node is already converted, the FastLog
 //! records the layout and the keys of the request for its rollback.
 //!
 //! [`Conversion::run`] does the first of these that applies:
 //!
 //! 1. It finishes the same conversion, if that was interrupted. Any other unfinished change is refused.
 //! 2. It changes nothing, if the same conversion is already complete.
-//! 3. If the FastLog lies beside the redb file (`two_logs`), it *retires* that file: it replaces the file
+//! 3. If it keeps an existing FastLog (`two_logs`), it *retires* the redb file: it replaces the file
 //!    with a *placeholder*, a small file that leads to the FastLog (`retirement`).
 //! 4. If the log is already the requested FastLog, it records any new *answers*: the layout and the keys
 //!    that a rollback needs (`answering`).
@@ -89,6 +89,9 @@ pub struct Conversion {
     pub other_tables_to: Option<PathBuf>,
     /// For a rollback: the file of the state machine, if it is not the one that the FastLog records.
     pub other_tables_from: Option<PathBuf>,
+    /// Whether it may change files behind a symbolic link that leaves the node. `cp -a` copies such a link,
+    /// so the files may be those of another directory too.
+    pub may_change_outside: bool,
 }
 
 /// What [`Conversion::run`] has done.
@@ -143,6 +146,7 @@ impl Conversion {
             target: None,
             other_tables_to: None,
             other_tables_from: None,
+            may_change_outside: false,
         }
     }
 
@@ -216,7 +220,8 @@ impl Conversion {
             return Ok(Converted { changed, outcome: None });
         }
 
-        let gate = Gate { fs, clock, open, path, allowed: Losses::NONE, dry_run };
+        let allowed = if self.may_change_outside { Losses::OTHER_FILES } else { Losses::NONE };
+        let gate = Gate { fs, clock, open, path, allowed, dry_run };
         if let Some(logs) = &two_logs {
             let retirement = Retirement::plan(&gate, logs, self, observer)?;
             let changed = retirement.run(&gate, &mut lease, &origin, observer)?;
@@ -237,7 +242,7 @@ impl Conversion {
         let mut conversion = self.with_recorded_state(fs.as_ref(), &source);
         let (outcome, change) = conversion.write(&gate, &mut lease, &source, observer)?;
         // The copy has already refused every loss that the operator has not allowed.
-        let gate = Gate { allowed: change.losses, ..gate };
+        let gate = Gate { allowed: allowed.and(change.losses), ..gate };
         if !conversion.is_rehearsed(&source, &outcome.migration.plan) {
             conversion.pass_on(source, &mut lease);
             let (changed, _) = gate.execute(&mut lease, &origin, &change, observer)?;

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::two_logs::is_unused_fastlog;
 use super::{Conversion, TwoLogs, refused};
 use crate::change::{Change, Error, Goal, Installation, Lease, Log, Node};
 use crate::gate::{self, Gate};
@@ -12,11 +13,10 @@ use crate::migrate::{self, Destined};
 use crate::model::IoError;
 use crate::model::change::Action;
 use crate::store::embedded::StoreKind;
-use crate::store::fastlog::FastLogStore;
 use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
-    AppFiles, has_own_writes, has_run, is_same_place, is_source_of, kind_of_store, namesake,
+    AppFiles, app_files_at, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
 };
 use crate::store::open::interrupted_import;
 use crate::store::redb::described::ConfirmedLayout;
@@ -55,6 +55,8 @@ pub struct Planned {
     takes_old_path: bool,
     /// Whether the new log replaces a redb file that is not the source.
     replaces_file: bool,
+    /// Whether the new log replaces an earlier conversion of the source, which nothing has used.
+    replaces_trial: bool,
     /// The files that leave the node together with the old log.
     retired: Vec<PathBuf>,
     /// The layout of the new redb log, if an answer in the request changes how it is read.
@@ -125,21 +127,23 @@ impl Conversion {
         gate: &Gate<'_>,
         own: &Recognised,
     ) -> Result<(), StoreError> {
-        if self.target.is_none() || own.format != Format::Redb {
+        if own.format != Format::Redb {
             return Ok(());
         }
         let usual = Conversion { target: None, ..self.clone() };
-        let Some(logs) = TwoLogs::find(gate.fs, &own.store, gate.open, &usual) else {
+        let Some(logs) = TwoLogs::all(gate.fs, &own.store, gate.open, &usual).pop() else {
             return Ok(());
         };
-        if !has_run(&FastLogStore::open(gate.fs, &logs.fastlog)?) {
-            return Ok(());
-        }
         let what = format!(
             "the application has run on {}, which has later writes",
             logs.fastlog.display()
         );
-        Err(refused(&logs.old_log, &what, "omit the target, so that this FastLog is kept"))
+        let next_step = if self.target.is_some() {
+            "omit the target, so that this FastLog is kept"
+        } else {
+            "it is one of several, so give the redb file and the node's own FastLog as source and target"
+        };
+        Err(refused(&logs.old_log, &what, next_step))
     }
 
     /// Chooses the paths for the conversion of `source`, and makes every check that needs no copy.
@@ -185,11 +189,13 @@ impl Conversion {
             }
         }
         let takes_old_path = is_same_place(fs, &place, &own.store);
-        if !takes_old_path && !replaces_file {
+        let leaves_redb = own.format == Format::Redb && to == Format::FastLog;
+        let replaces_trial =
+            leaves_redb && self.target.is_none() && is_trial_of(gate.fs, own, &place);
+        if !takes_old_path && !replaces_file && !replaces_trial {
             require_free(gate.fs, own, to, &place)?;
         }
 
-        let leaves_redb = own.format == Format::Redb && to == Format::FastLog;
         let mut planned = Planned {
             destined: Destined { log: place, state: self.other_tables_to.clone() },
             log: lease.scratch(gate.dry_run)?,
@@ -203,6 +209,7 @@ impl Conversion {
             leaves_placeholder: leaves_redb && !takes_old_path && fs.list(&own.store).is_err(),
             takes_old_path,
             replaces_file,
+            replaces_trial,
             retired: Vec::new(),
             answered_layout,
         };
@@ -239,6 +246,14 @@ impl Conversion {
         }
     }
 
+    /// What this conversion of the log `own` may change behind a link without consent. The adapters refuse the
+    /// copy of a node that shares its FastLog, and a new file destroys nothing.
+    fn own_outside(&self, own: &Recognised) -> Vec<PathBuf> {
+        let fastlog = (own.format == Format::FastLog).then_some(&own.store);
+        let new_log = self.target.as_ref().filter(|_| self.request.to != Format::Redb);
+        [fastlog, new_log, self.other_tables_to.as_ref()].into_iter().flatten().cloned().collect()
+    }
+
     /// The change that installs the files of `planned`, once they are `copied` from the log `own`. Its
     /// losses are those that the operator has allowed for the copy.
     ///
@@ -253,6 +268,7 @@ impl Conversion {
     ) -> Result<Change, Error> {
         let to = self.request.to;
         let conditions = planned.conditions(own, to);
+        let own_outside = self.own_outside(own);
         let place = planned.destined.log;
         let also = Vec::from_iter(planned.other_tables.zip(planned.destined.state));
         let mut change = if self.request.dry_run || planned.replaces_file {
@@ -269,11 +285,13 @@ impl Conversion {
                 at: Some(place),
                 also,
                 set_aside: planned.retired,
+                replaces_trial: planned.replaces_trial,
                 ..Installation::of(planned.log)
             };
             installation.change(node, &self.open_options())?
         };
         change.conditions = conditions;
+        change.own_outside = Some(own_outside);
         change.redb_layout = planned.answered_layout;
         change.is_unconfirmed = copied.is_unconfirmed;
         change.groups_that_lose_position = copied.groups_that_lose_position();
@@ -283,6 +301,13 @@ impl Conversion {
         }
         Ok(Change::conversion(change))
     }
+}
+
+/// Whether `path` is a conversion of the log `own` that no application has opened.
+fn is_trial_of(fs: &Arc<dyn Fs>, own: &Recognised, path: &Path) -> bool {
+    let old_log = app_files_at(fs, path, parent_of(path)).and_then(|files| files.old_log);
+    old_log.is_some_and(|old_log| is_same_place(fs.as_ref(), &old_log, &own.store))
+        && is_unused_fastlog(fs, path)
 }
 
 /// Whether `path` still has the redb log from which `fastlog` was converted.

@@ -24,7 +24,7 @@ use crate::gate::{self, Gate};
 use crate::layout_file;
 use crate::migrate::{self, LossName, watched};
 use crate::model::change::Action;
-use crate::model::{GroupId, IoError, LogState, Severity};
+use crate::model::{Durability, GroupId, IoError, LogState, Severity};
 use crate::rehearsal;
 use crate::store::embedded::{Answers, Obstacle};
 use crate::store::fastlog::FastLogStore;
@@ -191,6 +191,11 @@ impl<'r> Retirement<'r> {
         })
     }
 
+    /// The level with which the FastLog opens.
+    pub fn durability(&self) -> Durability {
+        self.fastlog.default_durability().unwrap_or_default()
+    }
+
     /// Carries out the change, or only checks it in a dry run.
     ///
     /// # Errors
@@ -261,6 +266,8 @@ impl<'r> Retirement<'r> {
         let mut change = Change::conversion(edit_of(fastlog, Format::FastLog, actions));
         change.current_log = Some(fastlog.clone());
         change.conditions.clone_from(&self.conditions);
+        let own = [fastlog.as_path()].into_iter().chain(self.moved_to);
+        change.own_outside = Some(own.map(Path::to_owned).collect());
         change
     }
 }

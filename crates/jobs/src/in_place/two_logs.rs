@@ -4,15 +4,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::Conversion;
+use crate::model::Severity;
 use crate::store::embedded::StoreKind;
 use crate::store::fastlog::{ANCHOR_FILE, FastLogStore};
 use crate::store::open::app_files::{
-    OldState, app_files_at, is_same_place, kind_of_store, namesake,
+    OldState, app_files_at, has_own_writes, has_run, is_same_place, kind_of_store, namesake,
 };
 use crate::store::open::recognise;
+use crate::store::redb::RedbStore;
 use crate::store::target::imported::export_number;
 use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Found, OpenOptions, unwatched};
+use crate::store::{Format, Found, OpenOptions, Store, unwatched};
 use crate::vfs::{Fs, parent_of};
 
 /// A redb file, and the FastLog that takes the place of its log.
@@ -25,20 +27,33 @@ pub struct TwoLogs {
 }
 
 impl TwoLogs {
-    /// `None` unless the `conversion` of the node at `path` leads to a FastLog that exists. A FastLog in
-    /// another directory may be a trial, so it counts only if it is the target of the conversion.
+    /// `None` unless the `conversion` of the node at `path` keeps a FastLog that exists. If there are several,
+    /// none is chosen.
     pub fn find(
         fs: &Arc<dyn Fs>,
         path: &Path,
         open: &OpenOptions,
         conversion: &Conversion,
     ) -> Option<TwoLogs> {
+        let mut found = TwoLogs::all(fs, path, open, conversion).into_iter();
+        let first = found.next()?;
+        found.all(|other| other == first).then_some(first)
+    }
+
+    /// The FastLogs that the command names, or else those beside the redb file on which the application has
+    /// run. Any other is a trial, whose settings and contents nobody has chosen for this node.
+    pub(super) fn all(
+        fs: &Arc<dyn Fs>,
+        path: &Path,
+        open: &OpenOptions,
+        conversion: &Conversion,
+    ) -> Vec<TwoLogs> {
         if conversion.request.to != Format::FastLog {
-            return None;
+            return Vec::new();
         }
         let named = match recognise(fs, path, open) {
             Ok(Found::Store(found)) => vec![found.store],
-            Ok(_) => return None,
+            Ok(_) => return Vec::new(),
             Err(error) => error.candidates().to_vec(),
         };
         let search = Search { fs, named: &named, conversion };
@@ -47,11 +62,39 @@ impl TwoLogs {
             None => named.iter().flat_map(|log| neighbours(fs.as_ref(), log)).collect(),
         };
         fastlogs.retain(|path| is_fastlog_in_use(fs.as_ref(), path));
-        // If there are several pairs, none is chosen.
-        let mut found = fastlogs.iter().filter_map(|fastlog| search.pair_of(fastlog));
-        let first = found.next()?;
-        found.all(|other| other == first).then_some(first)
+        let mut pairs =
+            Vec::from_iter(fastlogs.iter().filter_map(|fastlog| search.pair_of(fastlog)));
+        if conversion.target.is_none() {
+            pairs.retain(|logs| {
+                is_same_place(fs.as_ref(), path, &logs.fastlog) || logs.has_run(fs, open)
+            });
+        }
+        pairs
     }
+
+    /// Whether the application may have run on the FastLog since it left the redb file.
+    fn has_run(&self, fs: &Arc<dyn Fs>, open: &OpenOptions) -> bool {
+        if is_unused_fastlog(fs, &self.fastlog) {
+            return false;
+        }
+        let files = app_files_at(fs, &self.fastlog, parent_of(&self.fastlog));
+        if files.is_none_or(|files| files.old_log.is_some()) || namesake(&self.fastlog).is_some() {
+            return true;
+        }
+        // Without a record, the redb file may as well be a copy of the FastLog.
+        let fastlog = FastLogStore::open_watched(fs, &self.fastlog, true, &mut unwatched);
+        let old = RedbStore::open(fs.as_ref(), &self.old_log, &open.redb, None);
+        let (Ok(fastlog), Ok(old)) = (fastlog, old) else { return true };
+        has_own_writes(&fastlog, &old)
+    }
+}
+
+/// Whether `path` is an intact conversion that no application has opened.
+pub(super) fn is_unused_fastlog(fs: &Arc<dyn Fs>, path: &Path) -> bool {
+    let Ok(log) = FastLogStore::open_watched(fs, path, true, &mut unwatched) else { return false };
+    // Damage may hide the later writes.
+    let is_intact = log.opening_findings().iter().all(|fault| fault.severity < Severity::Error);
+    is_intact && !has_run(&log)
 }
 
 struct Search<'s> {

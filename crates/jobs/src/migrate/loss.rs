@@ -126,7 +126,9 @@ impl super::Plan {
     pub fn losses_of_node(&self) -> Losses {
         use LossName::*;
         let of_name = |name| match name {
-            Payloads | OtherTables | StateMachine | StaleStateMachine => Losses::ENTRIES,
+            Payloads => Losses::ENTRIES,
+            OtherTables => Losses::OTHER_TABLES,
+            StateMachine | StaleStateMachine => Losses::STATE_MACHINE,
             Term => Losses::VOTE,
             _ => Losses::NONE,
         };
