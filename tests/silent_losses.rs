@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::support::case::Case;
 use crate::support::fixtures;
+use crate::support::redb_builder::write_own_raft;
 
 #[test]
 fn a_damaged_value_in_a_large_snapshot_is_noticed() {
@@ -48,7 +49,8 @@ fn a_restore_takes_the_later_journal_away_from_its_database() {
     case.run(0, r"printf 'SQLite format 3\0old' > other-key/kv.db");
     case.out("backup other-key old.tgz");
     case.run(0, "cd other-key; echo new >> kv.db; echo pages > kv.db-wal; echo index > kv.db-shm");
-    case.out("restore old.tgz other-key --in-place");
+    case.says("restore old.tgz other-key --in-place", 12, &["kv.db-wal"]);
+    case.out("restore old.tgz other-key --in-place --allow-loss");
     case.run(0, "test ! -e other-key/kv.db-wal && test ! -e other-key/kv.db-shm");
     case.out("revert other-key");
     case.prints(0, "cat other-key/kv.db-wal", "pages");
@@ -184,6 +186,94 @@ fn a_persistent_savepoint_is_named() {
     drop(database);
     case.says("inspect raft.redb", 0, &["persistent savepoints"]);
     assert!(!case.out("inspect old.redb").contains("savepoint"));
+}
+
+#[test]
+fn the_only_copy_of_a_savepoint_is_discarded_only_with_consent() {
+    for has_savepoint in [true, false] {
+        let case = Case::empty();
+        write_own_raft(&case.path("n/raft.redb"), 6..=20, &[]);
+        if has_savepoint {
+            let database = redb::Database::open(case.path("n/raft.redb")).unwrap();
+            let transaction = database.begin_write().unwrap();
+            transaction.persistent_savepoint().unwrap();
+            transaction.commit().unwrap();
+        }
+        case.out("migrate n --in-place");
+        if has_savepoint {
+            case.says("discard n", 12, &["savepoints", "--move-to"]);
+        }
+        case.out(if has_savepoint { "discard n --allow-loss" } else { "discard n" });
+    }
+}
+
+#[test]
+fn the_loss_of_other_tables_has_its_own_name() {
+    let case = Case::empty();
+    write_own_raft(&case.path("n/raft.redb"), 6..=20, &[("kv", vec![("a", vec![1])])]);
+    let report = case.report(0, "migrate n --in-place --allow-loss other-tables");
+    assert_eq!(report["change"]["loses"], serde_json::json!(["other-tables"]));
+}
+
+/// A type of an application, for each release of redb.
+#[derive(Debug)]
+struct Own;
+
+macro_rules! own_value {
+    ($redb:ident) => {
+        impl $redb::Value for Own {
+            type SelfType<'a> = u8;
+            type AsBytes<'a> = [u8; 1];
+
+            fn fixed_width() -> Option<usize> {
+                Some(1)
+            }
+
+            fn from_bytes<'a>(data: &'a [u8]) -> u8
+            where
+                Self: 'a,
+            {
+                data[0]
+            }
+
+            fn as_bytes<'a, 'b: 'a>(value: &'a u8) -> [u8; 1] {
+                [*value]
+            }
+
+            fn type_name() -> $redb::TypeName {
+                $redb::TypeName::new("Own")
+            }
+        }
+    };
+}
+own_value!(redb);
+own_value!(redb2);
+
+#[test]
+fn an_older_file_format_keeps_every_table_that_raftlog_can_convert() {
+    let case = Case::empty();
+    write_own_raft(&case.path("raft.redb"), 6..=20, &[]);
+    let database = redb::Database::open(case.path("raft.redb")).unwrap();
+    let transaction = database.begin_write().unwrap();
+    let optional = redb::TableDefinition::<u64, Option<Own>>::new("optional");
+    transaction.open_table(optional).unwrap().insert(1, Some(7)).unwrap();
+    let pairs = redb::TableDefinition::<u64, (Own, u32)>::new("pairs");
+    transaction.open_table(pairs).unwrap().insert(1, (8, 9)).unwrap();
+    let nested = redb::TableDefinition::<u64, Vec<(u32, &str)>>::new("nested");
+    transaction.open_table(nested).unwrap().insert(1, vec![(1, "a")]).unwrap();
+    transaction.commit().unwrap();
+    drop(database);
+
+    let conversion = "migrate raft.redb old.redb --to redb --redb-format 2";
+    case.says(conversion, 12, &["nested"]);
+    let printed = case.says(&format!("{conversion} --allow-loss other-tables"), 0, &["nested"]);
+    let database = redb2::Database::open(case.path("old.redb")).unwrap();
+    let transaction = database.begin_read().unwrap();
+    let optional = redb2::TableDefinition::<u64, Option<Own>>::new("optional");
+    let optional = transaction.open_table(optional).expect(&printed);
+    assert_eq!(optional.get(1).unwrap().unwrap().value(), Some(7));
+    let pairs = transaction.open_table(redb2::TableDefinition::<u64, (Own, u32)>::new("pairs"));
+    assert_eq!(pairs.unwrap().get(1).unwrap().unwrap().value(), (8, 9));
 }
 
 #[test]

@@ -457,13 +457,11 @@ impl<'t> Task<'t> {
         convert(task, target, None, observer)
     }
 
-    /// A copy of a whole redb file includes the tables that are not the log's, unless the operator
-    /// has chosen to lose them.
+    /// A copy of a whole redb file includes the tables that are not the log's.
     fn keeps_other_tables(&self) -> bool {
         self.source.store.format() == Format::Redb
             && self.options.to == Format::Redb
             && self.options.group.is_none()
-            && !self.options.allow_loss.contains(&LossName::OtherTables)
     }
 }
 

@@ -19,7 +19,7 @@ use crate::migrate::RealTargets;
 use crate::migrate::comparison::{Verified, set_aside};
 use crate::migrate::publish::SplitFile;
 use crate::migrate::unread::refuse_doubts;
-use crate::migrate::{Error, Outcome, Plan, Source, Task, convert, rollback};
+use crate::migrate::{Error, LossName, Outcome, Plan, Source, Task, convert, rollback};
 use crate::store::Input;
 use crate::store::open::outdated_conversion;
 use crate::store::redb::described::own_records::OwnKeys;
@@ -112,16 +112,22 @@ impl SecondFile<'_> {
     }
 }
 
-/// Copies a redb file with its other tables, if it has any.
+/// Copies a redb file with its other tables, if it has any. Consent to their loss covers only those that cannot
+/// be copied. If all can, it asks for the log alone.
 pub(super) fn keep(
     task: Task<'_>,
     target: Target,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     let Task { source, options, .. } = task;
+    let may_lose = options.allow_loss.contains(&LossName::OtherTables);
     let other_tables = watched(Phase::Verifying, observer, |progress| {
-        Keep::read(target.fs(), (source.store, &options.sink), progress)
+        match Keep::read(target.fs(), (source.store, &options.sink), progress) {
+            Err(StoreError::Fault(_)) if may_lose => Ok(None),
+            read => read,
+        }
     })?;
+    let other_tables = other_tables.filter(|keep| !may_lose || !keep.left_out().is_empty());
     let Some(keep) = other_tables else { return convert(task, target, None, observer) };
     let log = keep.log(source.store)?;
     let task = Task { source: Source { store: &log, ..source }, ..task };

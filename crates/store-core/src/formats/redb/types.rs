@@ -77,7 +77,27 @@ impl StoredType {
         self.class != TypeName::USER_DEFINED && self.name == name
     }
 
+    /// The same type as releases before 4.2 record it, if it is an `Option`, a `Vec`, an array or a tuple of an
+    /// application's own type. Later releases give it the class of that type.
+    fn as_older_composite(&self) -> Option<StoredType> {
+        let is_tuple = self.name.starts_with('(');
+        let is_composite =
+            is_tuple || ["Option<", "Vec<", "["].iter().any(|start| self.name.starts_with(start));
+        // An application may name its own type by `std::any::type_name`, which has spaces.
+        if self.class != TypeName::USER_DEFINED || !is_composite || self.name.contains(' ') {
+            return None;
+        }
+        let class =
+            if is_tuple && self.width.is_none() { TypeName::TUPLE } else { TypeName::INTERNAL };
+        Some(StoredType { class, ..self.clone() })
+    }
+
     pub fn parsed(&self) -> Type {
+        if let Some(older) =
+            self.as_older_composite().filter(|older| older.class == TypeName::TUPLE)
+        {
+            return older.parsed();
+        }
         let has_old_tuples = self.class == TypeName::INTERNAL;
         let parsed = Type::named(&self.name, has_old_tuples, 0);
         match parsed {
@@ -94,6 +114,9 @@ impl StoredType {
     /// The type that the same definition has on redb 2 (`for_redb_2`) or on a newer release. `None`
     /// if raftlog cannot convert its bytes.
     pub fn in_release(&self, for_redb_2: bool) -> Option<StoredType> {
+        if for_redb_2 && let Some(older) = self.as_older_composite() {
+            return older.in_release(for_redb_2);
+        }
         let class = match self.parsed() {
             _ if self.class == TypeName::USER_DEFINED => self.class,
             Type::Tuple(tuple) if tuple.width.is_none() && !for_redb_2 => TypeName::TUPLE,
