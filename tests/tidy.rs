@@ -73,7 +73,7 @@ const ARCHITECTURE: [(&str, Layers); 6] = [
             &["support"],
             &["limits"],
             &["paths"],
-            &["node_record", "placeholder"],
+            &["node_record", "placeholder", "redb_tables"],
             &["archive", "neighbours"],
             &["counters", "options"],
             &["files"],

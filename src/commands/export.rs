@@ -16,6 +16,7 @@ use crate::ui::keys::{MomentArgs, SpellingArgs, for_keys};
 use crate::ui::location;
 use crate::ui::quote::new_path;
 use crate::ui::remedy::beside;
+use crate::ui::report::output::make_stdout_private;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
@@ -96,6 +97,7 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
         Error::OtherServer => unsupported(session, arguments, None),
         error => for_keys(session, node, error),
     })?;
+    make_stdout_private();
     match (opened.reader.restore, opened.server.operation.state_machine) {
         (Some(restore), _) => keys::run(session, arguments, &opened, restore),
         (None, Some(machine)) => jobs::run(session, arguments, opened, machine),

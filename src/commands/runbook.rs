@@ -6,21 +6,19 @@ mod checks;
 mod commands;
 mod parts;
 
-use std::path::Path;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 
-use crate::runbook::strays::{self, Places, Verdict};
+use crate::runbook::strays;
 use crate::runbook::{self, Render, RollingError, first_duplicate_name as first_duplicate};
-use crate::store::OpenOptions;
 use crate::store::redb::placeholder;
 use crate::store::servers::{names, services};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{MessageArgs, StoreArgs, *};
 use crate::ui::report::Exit;
-use crate::ui::report::output::tell;
+use crate::ui::report::output::{is_stdout_discarded, tell};
 use crate::ui::session::Session;
 use crate::ui::{errors, layout_file};
 
@@ -51,15 +49,10 @@ pub struct Runbook {
     /// whether every node is a voter.
     #[arg(long)]
     pub rolling: bool,
-    /// List the files in a node's log location that do not belong to the node
-    // The runbooks of 0.3.0 first use this after they have stopped every node. A usage error would
-    // leave their cluster down.
-    #[arg(long, hide = true, num_args = 3, value_names = ["LOG", "NEW_LOG", "OLD_LOG"])]
-    pub strays: Vec<PathBuf>,
-    /// For --part and --strays: the name of the log to keep
+    /// For --part: the name of the log to keep
     #[arg(long, hide = true, value_name = "NAME")]
     pub keep: Option<String>,
-    /// For --part and --strays: how long to wait for a log that is in use
+    /// For --part: how long to wait for a log that is in use
     #[arg(long, hide = true, value_name = "TIME", value_parser = duration)]
     pub patience: Option<Duration>,
     /// Used by the generated scripts: exit with 11 if a server has this log open
@@ -98,14 +91,16 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
             .print_text(&moved.map(|it| format!("{}\n", it.display())).unwrap_or_default());
     }
     if let Some(log) = &arguments.in_use {
+        // Only the scripts of 0.3.0 discard this output. Without an answer, they fail in their step `plan`,
+        // and not after they have stopped every server.
+        if is_stdout_discarded() {
+            return Ok(Exit::Usage);
+        }
         return Ok(match strays::process_using_log(session.fs.as_ref(), log) {
             Ok(None) => Exit::Ok,
             Ok(Some(_)) => Exit::Locked,
             Err(_) => Exit::Io,
         });
-    }
-    if let [log, new_log, kept] = arguments.strays.as_slice() {
-        return list_strays(session, arguments, Places { log, new_log, kept });
     }
     if let [log, new_log] = arguments.placeholder.as_slice() {
         let replace_partial = true;
@@ -143,28 +138,11 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     })?)
 }
 
-/// Prints the strays: logs and snapshots that are in a node's directory but do not belong to the
-/// node. The calling script expects one path per line.
-fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Result<Exit> {
-    let session = for_script(session, arguments)?;
-    let mut open = |path: &Path| session.open(path, &OpenOptions::default());
-    let keep = arguments.keep.as_deref();
-    let found = strays::find(session.fs.as_ref(), arguments.name, places, keep, &mut open);
-    match found {
-        Ok(Verdict::Strays(paths)) => {
-            let lines: String = paths.iter().map(|path| format!("{}\n", path.display())).collect();
-            session.print_text(&lines)
-        }
-        Ok(Verdict::Undecided { what, sides, names }) => Err(undecided(what, sides, &names)),
-        Err(error) => Err(errors::for_store(error, &session.context(places.log))),
-    }
-}
-
 /// The session for the calls of a script.
 fn for_script(session: &Session, arguments: &Runbook) -> Result<Session> {
     let Runbook { settings, patience, .. } = arguments;
     // The other parts expect a stopped server, or only look at the files.
-    let waits = matches!(settings.part, None | Some(parts::Part::Tidy));
+    let waits = settings.part == Some(parts::Part::Tidy);
     let mut flags = StoreArgs {
         lock_timeout: patience.filter(|_| waits).unwrap_or_default(),
         messages: MessageArgs { quiet: true, ..MessageArgs::default() },

@@ -39,15 +39,23 @@ fn a_converted_log_gives_the_same_jobs() {
 }
 
 #[test]
-fn a_child_is_exported_with_its_parents() {
+fn a_child_is_exported_without_its_parent() {
     let files = Case::of("dkron-single");
     let all = files.json("export .");
     let child = all.as_array().unwrap().iter().rfind(|it| it["parent_job"].is_string()).unwrap();
-    let exported = files.json(&format!("export . --key {}", child["name"].as_str().unwrap()));
-    let jobs = exported.as_array().unwrap();
-    let parents: Vec<&str> = jobs.iter().filter_map(|it| it["parent_job"].as_str()).collect();
-    assert!(jobs.contains(child) && parents.iter().all(|it| names(&exported).contains(it)));
-    assert_eq!(jobs.len(), parents.len() + 1);
+    let export = format!("export . --key {}", child["name"].as_str().unwrap());
+    assert_eq!(files.json(&export), json!([child]));
+    files.says(&export, 0, &["left out", child["parent_job"].as_str().unwrap(), "/v1/jobs"]);
+}
+
+#[test]
+fn a_new_file_for_the_export_becomes_private() {
+    let files = Case::of("dkron-single");
+    let mode_after = |script: &str| {
+        files.stdout(0, &format!("umask 022; rm -f ../out; {script}; stat -c %a ../out"))
+    };
+    assert_eq!(mode_after("raftlog export . > ../out"), "600\n");
+    assert_eq!(mode_after("echo shared > ../out; raftlog export . >> ../out"), "644\n");
 }
 
 #[test]

@@ -376,8 +376,12 @@ impl Cluster {
     }
 }
 
-/// The text of a script of release 0.3.0.
+/// A script of release 0.3.0 that finds no stray files, so that it leaves a node as that release did.
 pub fn released_script(name: &str) -> String {
+    unchanged_released_script(name).replace("strays=$(raftlog runbook", "strays=$(: runbook")
+}
+
+pub fn unchanged_released_script(name: &str) -> String {
     let temp = tempfile::tempdir().expect("directory");
     let archive = support::fixtures().join("released/scripts-0.3.0.tar.gz");
     support::archives::unpack_file(&archive, temp.path());

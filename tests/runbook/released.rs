@@ -1,10 +1,11 @@
-//! Tests the runbooks that release 0.3.0 printed: they work with this binary, and the new ones take over
+//! Tests the runbooks that release 0.3.0 printed: they stop no server any more, and the new ones take over
 //! the nodes that they have switched.
 
 use std::fs;
 
-use super::{Cluster, Create, NODES};
-use crate::support::{self, ci_or_deep, expect_exit, migrate, text};
+use super::{Cluster, Create, NODES, unchanged_released_script};
+use crate::support::lock::ServerLock;
+use crate::support::{self, expect_exit, migrate, text};
 
 const PROCEDURES: [(Create, &str, &str); 3] = [
     (Cluster::consul, "consul-wal", "raft-wal"),
@@ -13,14 +14,33 @@ const PROCEDURES: [(Create, &str, &str); 3] = [
 ];
 
 #[test]
-#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn a_released_runbook_runs_through_and_back() {
-    for (create, name, format) in PROCEDURES.into_iter().take(ci_or_deep(1, 3)) {
+fn a_released_runbook_fails_before_it_stops_a_server() {
+    for (create, name, _) in PROCEDURES {
         let cluster = create();
-        cluster.succeed_as_released(name, &[]);
-        cluster.assert_logs(format, 474);
-        cluster.succeed_as_released(name, &["rollback"]);
-        cluster.assert_as_before(name);
+        let _servers = NODES.map(|node| ServerLock::on(cluster.log(node)));
+        let script = cluster.temp.path().join("old.sh");
+        fs::write(&script, unchanged_released_script(name)).expect("written");
+        let stopped = cluster.temp.path().join("stopped");
+        let shims = cluster.temp.path().join("shims");
+        let output = support::shell("sh")
+            .arg(&script)
+            .env("PATH", format!("{}:{}", shims.display(), std::env::var("PATH").expect("PATH")))
+            .envs([
+                ("COUNT", cluster.temp.path().join("count")),
+                ("BACKUPS", cluster.temp.path().join("backups")),
+            ])
+            .envs([
+                ("FAIL_AT", "0"),
+                ("FAIL_AFTER", "false"),
+                ("START", "true"),
+                ("HEALTH", "true"),
+            ])
+            .env("STOP", format!("touch '{}'", stopped.display()))
+            .envs((1..).zip(NODES).map(|(at, node)| (format!("DATA_{at}"), cluster.data(node))))
+            .output();
+        let (code, _, err) = support::result_of(&output.expect("sh runs"));
+        assert!(code == 2 && err.contains("--strays"), "{name}: {code} {err}");
+        assert!(!stopped.exists(), "{name}");
     }
 }
 

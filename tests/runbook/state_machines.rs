@@ -335,7 +335,7 @@ fn the_scripts_of_the_page_run_through_and_back() {
     }
 }
 
-/// Installed copies of the scripts and of the runbook keep working, and the new ones take over from them.
+/// Installed copies of the two scripts keep working, and the new ones take over from them and from the runbook.
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn the_scripts_of_release_0_3_0_run_through_and_back() {

@@ -44,13 +44,11 @@ pub(super) fn run(
     for (name, doubt) in list.uncertain.iter().filter(|(_, doubt)| *doubt != Doubt::GAP) {
         text.push_str(&format!("warning: {} is uncertain, because {doubt}\n", escaped(name)));
     }
-    if !list.parents.is_empty() {
-        text += &line(
-            "note: the server needs these parent jobs in the same file:",
-            &list.parents.join(", "),
-        );
-        text += "warning: restoring a parent that exists overwrites it and its list of dependent jobs; to \
-                 keep both, post only the child, as `raftlog get` prints it, to /v1/jobs\n";
+    if !list.missing_parents.is_empty() {
+        let parents = Vec::from_iter(list.missing_parents).join(", ");
+        text += &line("note: these parent jobs are left out:", &parents);
+        text += "note: /v1/restore refuses a job whose parent is not in the same file; post such a job, as \
+                 `raftlog get` prints it, to /v1/jobs\n";
     }
     text.extend(state.notes.iter().map(|it| line("note:", it)));
     if !session.flags.messages.quiet || exit != Exit::Ok {

@@ -14,6 +14,7 @@ use crate::runbook::ServerLog;
 use crate::store::embedded::NamedKey;
 use crate::store::redb::schemas;
 use crate::store::{Level, RedbFormat};
+use crate::ui::consent::Consent;
 use crate::ui::failure::{Kind, Result};
 use crate::ui::flags::{
     LiveArgs, LossArgs, StoreArgs, TargetArgs, redb_format_word, time_form_word,
@@ -39,6 +40,9 @@ impl Call<Migrate> {
     pub fn in_place(mut self) -> Self {
         self.flags.in_place = true;
         self.line.add_switch("in-place");
+        // The script names the logs of running servers, and its own switch follows their links too.
+        self.flags.consent.loss.add(Consent::OtherFiles);
+        self.line.add_flag("allow-loss", "other-files");
         self
     }
 
@@ -214,6 +218,7 @@ impl Member<'_> {
             archive: archive.to_owned(),
             dest: dest.to_owned(),
             in_place: false,
+            exact: false,
             loss: LossArgs::default(),
             target_args: TargetArgs { dry_run: true, yes: false },
             store: StoreArgs::default(),

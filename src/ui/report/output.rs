@@ -8,12 +8,33 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use rustix::fs::{FileType, Mode, fchmod, fstat, stat};
+use rustix::process::geteuid;
+
 /// The buffer is written out when it reaches this size.
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// How often the flusher thread writes out the buffer, so that slow output appears long before the
 /// buffer is full.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Takes all rights of other users from the file that the shell has just created for standard output.
+pub(crate) fn make_stdout_private() {
+    let Ok(file) = fstat(io::stdout()) else { return };
+    let is_new_file = FileType::from_raw_mode(file.st_mode).is_file() && file.st_size == 0;
+    if is_new_file && file.st_uid == geteuid().as_raw() {
+        let private = Mode::from_raw_mode(file.st_mode) & Mode::RWXU;
+        let _file_system_may_have_no_modes = fchmod(io::stdout(), private);
+    }
+}
+
+/// Whether standard output is `/dev/null`.
+pub(crate) fn is_stdout_discarded() -> bool {
+    let both = fstat(io::stdout()).ok().zip(stat("/dev/null").ok());
+    both.is_some_and(|(output, null)| {
+        (output.st_mode, output.st_rdev) == (null.st_mode, null.st_rdev)
+    })
+}
 
 /// Why nothing more can be written.
 #[derive(Debug)]

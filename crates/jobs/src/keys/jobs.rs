@@ -1,6 +1,6 @@
 //! Collects the selected jobs as the list that their server restores.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use serde_json::Value;
@@ -14,8 +14,8 @@ use crate::store::servers::state_machine::StateMachine;
 #[derive(Default)]
 pub struct JobList {
     pub jobs: BTreeMap<Vec<u8>, Value>,
-    /// The jobs that were added, because the server refuses a list that lacks the parent of a job.
-    pub parents: Vec<String>,
+    /// The parents that are not selected. They stay out, because restoring a job overwrites it.
+    pub missing_parents: BTreeSet<String>,
     pub uncertain: Vec<(Vec<u8>, Doubt)>,
 }
 
@@ -44,7 +44,7 @@ impl KeySources {
 }
 
 impl JobList {
-    /// The selected jobs of `state`, and all their ancestors.
+    /// The selected jobs of `state`.
     ///
     /// # Errors
     /// As [`State::each`].
@@ -57,18 +57,9 @@ impl JobList {
         state.each(observer, &mut |name, record| {
             list.add(state, name, record).map(ControlFlow::Continue)
         })?;
-        let mut children: Vec<Vec<u8>> = list.jobs.keys().cloned().collect();
-        while let Some(child) = children.pop() {
-            if let Some(parent) =
-                list.jobs.get(&child).and_then(machine.parent_of).map(str::to_owned)
-                && !list.jobs.contains_key(parent.as_bytes())
-                && let Some(record) = state.replayed.keys.stored(parent.as_bytes())?
-            {
-                list.add(state, parent.as_bytes(), &record)?;
-                children.push(parent.clone().into_bytes());
-                list.parents.push(parent);
-            }
-        }
+        let parents = list.jobs.values().filter_map(machine.parent_of);
+        let missing = parents.filter(|parent| !list.jobs.contains_key(parent.as_bytes()));
+        list.missing_parents = missing.map(str::to_owned).collect();
         Ok(list)
     }
 
