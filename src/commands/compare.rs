@@ -96,7 +96,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             Some(Plan::Repair { members, .. }) => members.iter().any(Member::uses_bases),
             _ => false,
         };
-        let Some(mut comparison) = comparison else {
+        let Some(comparison) = comparison else {
             let mut failure = none_opened(nodes);
             if let Some(steps) = planned {
                 failure.hints = steps;
@@ -118,7 +118,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             answer.advice.take_if(|advice| would_empty(advice));
         }
         answer.next = next_steps(arguments, &comparison, &nodes);
-        let (paint, untold) = (session.out, std::mem::take(&mut comparison.untold));
+        let paint = session.out;
         let Comparison { outcome, joint_groups, obstacles, returning, .. } = &comparison;
         answer.text = brief::headline(&comparison, paint);
         answer.text += &if paint.is_brief {
@@ -155,7 +155,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             answer.advice = None;
         }
         let status = comparison.status();
-        let Comparison { outcome, compared_state, .. } = comparison;
+        let Comparison { outcome, compared_state, untold, .. } = comparison;
         answer.findings = outcome.findings;
         let located = Located {
             also_compared: compared_state,
@@ -329,6 +329,11 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
         next.steps([step_to_compare_again(arguments)]);
         return next;
     }
+    if !comparison.old_summaries.is_empty() {
+        next.steps(steps_to_renew(comparison, nodes));
+        next.steps([step_to_compare_again(arguments)]);
+        return next;
+    }
     // A node that is running is not lost, so no recovery may be offered without it.
     let is_running = |node: &&Given| node.read.as_ref().is_err_and(|it| it.kind == Kind::Locked);
     let running: Vec<String> =
@@ -395,6 +400,16 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", "")));
     next
+}
+
+/// The steps that replace the summaries of an earlier release.
+pub fn steps_to_renew(comparison: &Comparison, nodes: &[Given]) -> Vec<Step> {
+    let old = comparison.old_summaries.iter().filter_map(|path| node_called(nodes, path));
+    let renew = |node: &Given| {
+        let live = if node.home.as_ref().is_some_and(|home| home.live) { " --live" } else { "" };
+        node.at_home("summary", &format!("{live} > {}", quoted_path(&node.name)))
+    };
+    old.map(renew).collect()
 }
 
 fn would_empty(advice: &Advice) -> bool {

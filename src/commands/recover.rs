@@ -31,6 +31,7 @@ use crate::ui::flags::{LossArgs, one_of};
 use crate::ui::nodes::{Given, Home, Located, Stored};
 use crate::ui::quote::{quoted, quoted_path};
 use crate::ui::report::Paint;
+use crate::ui::report::cluster::brief::REORDERED;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::shared_flags::{self, Shared};
@@ -100,7 +101,14 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         )?;
         let doubt =
             compared.comparison.as_ref().and_then(|found| found.doubt_about_history.clone());
+        let is_reordered =
+            compared.comparison.as_ref().is_some_and(Comparison::has_reordered_entries);
         let outcome = recover_from(session, arguments, compared, answer);
+        if is_reordered && outcome.is_ok() {
+            let note = format!("{REORDERED}; the plan takes them for equal");
+            answer.text += &session.out.folded(&format!("note: {note}\n"));
+            answer.findings.push(Finding::note(Code::UNCHECKED, note));
+        }
         match doubt {
             Some(doubt) => with_doubt(&doubt, outcome, answer, session.out),
             None => outcome,
@@ -133,6 +141,11 @@ fn recover_from(
     answer: &mut Answer<Located<Plan>>,
 ) -> Result<()> {
     let compare::Compared { mut comparison, nodes } = compared;
+    if let Some(comparison) = comparison.as_ref().filter(|found| !found.old_summaries.is_empty()) {
+        let message = format!("{}: {}", comparison.old_summaries.join(", "), recover::OLD_SUMMARY);
+        let steps = compare::steps_to_renew(comparison, &nodes);
+        return Err(Failure::new(Kind::Refused, message).hints(steps));
+    }
     if !arguments.copy_log
         && let Some(plan) = session.plan(
             &nodes,

@@ -84,7 +84,7 @@ pub struct Located<T> {
     /// The locations of the nodes that were given as summaries or backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<Home>,
-    /// What cannot be determined from the summaries.
+    /// What the comparison cannot determine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cannot_tell: Vec<Untold>,
     /// What was compared besides the logs.
@@ -117,11 +117,13 @@ impl<T> Located<T> {
     pub fn limits(&self) -> String {
         let is_live = self.live || self.homes.iter().any(|home| home.live);
         let has_backup = self.homes.iter().any(|home| home.kind == "backup" && !home.live);
+        let is_about_summaries =
+            |untold: &Untold| !matches!(untold.kind, UntoldKind::Order | UntoldKind::OldSummary);
         let lines = [
             (is_live, "read with --live: if a server is running, it may have written more since"),
             (has_backup, "a backup shows its node only if the server has not run since"),
             (
-                !self.cannot_tell.is_empty(),
+                self.cannot_tell.iter().any(is_about_summaries),
                 "summaries do not show everything; -v lists the entries in question",
             ),
         ];
@@ -155,6 +157,14 @@ impl<T> Located<T> {
                  terms are the same",
                 words::range(entries)
             ),
+            UntoldKind::Order => format!(
+                "in {}, {a} and {b} have entries that differ only in the order of their parts, as \
+                 those with a hash set or a hash map do; only the application can check them",
+                words::range(entries)
+            ),
+            UntoldKind::OldSummary => {
+                format!("{a} and {b} have other bytes in {}", words::range(entries))
+            }
             _ => format!(
                 "the summaries do not show at which of {} {a} and {b} first differ; compare their \
                  directories or backups to find out",

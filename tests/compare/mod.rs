@@ -8,6 +8,7 @@ mod lost_commits;
 mod many_groups;
 mod members;
 mod old_leaders;
+mod own_order;
 mod plan;
 mod quorums;
 mod starts;

@@ -37,7 +37,7 @@ impl Comparison {
         let cluster = &self.outcome.cluster;
         let verdict = one_history(cluster)?;
         self.refuse_different_states()?;
-        self.refuse_separate_quorums()?;
+        self.refuse_doubtful_history()?;
         // Doubts about the members are no obstacle, because the new addresses replace them.
         let mut obstacles = self.obstacles.iter();
         let obstacle = obstacles.find(|(_, finding)| !DOUBTS_ABOUT_MEMBERS.contains(&finding.code));

@@ -65,7 +65,8 @@ use serde::Serialize;
 use crate::compare::fields::ComparedFields;
 use crate::compare::group::{Differ, GroupPair, GroupStates, Side};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::model::{Findings, GroupId, LogIndex, Selection};
+use crate::model::{Findings, GroupId, LogIndex, LogState, Selection};
+use crate::store::embedded::Marks;
 use crate::store::embedded::Rollback;
 use crate::store::redb::{has_known_terms, has_unknown_vote};
 use crate::store::{Store, StoreError};
@@ -83,11 +84,19 @@ pub struct Options {
     pub ignore: Vec<String>,
     /// Whether a stable key that differs is shown with its values, instead of their sizes and digests.
     pub shows_values: bool,
+    /// For each store, whether it is a backup. The other store may lack its grants, as after a restore.
+    pub is_backup: [bool; 2],
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Options { group: None, index: Selection::ALL, ignore: Vec::new(), shows_values: false }
+        Options {
+            group: None,
+            index: Selection::ALL,
+            ignore: Vec::new(),
+            shows_values: false,
+            is_backup: [false; 2],
+        }
     }
 }
 
@@ -98,6 +107,8 @@ pub struct Outcome {
     pub difference: Difference,
     /// The optional fields that neither store uses, so that nothing is left out if they are not comparable.
     pub unused_fields: Vec<&'static str>,
+    /// Whether a vote that is granted in a backup is no longer granted in the other store. That is no difference.
+    pub has_withdrawn_grant: bool,
     /// Damage found in the first store.
     pub findings_a: Findings,
     /// Damage found in the second store.
@@ -223,8 +234,14 @@ pub fn diff(
     let is_state_in_one_only = state_machine::is_in_one_only(a.store, b.store);
     let mut left_out_keys = BTreeSet::new();
     let mut pairs = Vec::new();
+    let mut has_withdrawn_grant = false;
     for group in groups {
         let mut states = read_states(&mut a, &mut b, &group, &mut fields)?;
+        if let [Some(state_a), Some(state_b)] = &mut states {
+            let [is_backup_a, is_backup_b] = options.is_backup;
+            has_withdrawn_grant |= is_backup_a && withdraw_grant_as_in(state_a, state_b);
+            has_withdrawn_grant |= is_backup_b && withdraw_grant_as_in(state_b, state_a);
+        }
         state_machine::leave_out(&mut states, is_state_in_one_only, &mut left_out_keys);
         pairs.push(GroupPair::new(group, states, options.index));
     }
@@ -251,7 +268,24 @@ pub fn diff(
         not_comparable: fields.not_comparable().into_iter().chain(left_out_keys).collect(),
         ignored: options.ignore.clone(),
     };
-    Ok(Outcome { difference, unused_fields, findings_a: a.findings, findings_b: b.findings })
+    Ok(Outcome {
+        difference,
+        unused_fields,
+        has_withdrawn_grant,
+        findings_a: a.findings,
+        findings_b: b.findings,
+    })
+}
+
+/// Withdraws the grant in the state of a `backup`, if that gives the records that `restored` has.
+fn withdraw_grant_as_in(backup: &mut LogState, restored: &LogState) -> bool {
+    let records = Marks::of(backup).and_then(|marks| marks.records_without_grant());
+    let Some(records) = records else { return false };
+    let is_withdrawn = records.iter().all(|(key, value)| restored.stable.get(key) == Some(value));
+    if is_withdrawn {
+        backup.stable.extend(records);
+    }
+    is_withdrawn
 }
 
 /// The groups to compare. Lets a single unnamed log stand for the only one of them.

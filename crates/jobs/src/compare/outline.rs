@@ -3,12 +3,15 @@
 //! The digest at an index is the sum of the hashes of all entries before it. So two logs that begin
 //! at different indexes can be compared between any two indexes at which both have a digest. Those
 //! are dense near both ends of a log, where logs usually differ, and sparse in the middle.
+//!
+//! If each node encodes its own entries, there are also digests that ignore an order (`decode::order`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::decode::meaning;
+use crate::decode::order::Digests;
 use crate::model::{Dialect, EntryRef, IndexRange, LogIndex, Term};
 
 /// Consecutive entries of one term.
@@ -18,9 +21,39 @@ pub(super) type Run = (IndexRange, Term);
 pub(super) struct Outline {
     /// Ascending.
     pub runs: Vec<Run>,
-    pub digests: BTreeMap<u64, u32>,
+    pub digests: BTreeMap<u64, Sums>,
+    /// Whether the `digests` have all their sums, and not only the exact one.
+    pub ignores_order: bool,
     /// Whether an entry has extensions, which not every format can hold.
     pub has_extensions: bool,
+}
+
+/// The sums of the hashes of some entries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Sums {
+    pub exact: u32,
+    /// See [`Digests::value`].
+    pub value: u32,
+    /// See [`Digests::parts`].
+    pub parts: u32,
+}
+
+impl Sums {
+    fn minus(self, other: Sums) -> Sums {
+        Sums {
+            exact: self.exact.wrapping_sub(other.exact),
+            value: self.value.wrapping_sub(other.value),
+            parts: self.parts.wrapping_sub(other.parts),
+        }
+    }
+}
+
+/// The hash of `entry`, if it had this `payload`.
+fn hash(entry: &EntryRef<'_>, payload: &[u8]) -> u32 {
+    let parts = [entry.kind.as_str().as_bytes(), payload, entry.extensions_bytes()];
+    let hash = parts.into_iter().fold(entry.index.0, |seed, part| xxh3_64_with_seed(part, seed));
+    let [a, b, c, d, ..] = hash.to_le_bytes();
+    u32::from_le_bytes([a, b, c, d])
 }
 
 /// The indexes between the two ends of a log at which it gets a digest. This is part of the format of
@@ -47,18 +80,18 @@ pub(super) struct Outliner<'m> {
     marks: &'m BTreeSet<u64>,
     next_mark: Option<u64>,
     dialect: Dialect,
-    sum: u32,
+    sum: Sums,
 }
 
 impl<'m> Outliner<'m> {
     /// The outline gets digests at `marks`, and at both ends of each run.
-    pub fn new(marks: &'m BTreeSet<u64>, dialect: Dialect) -> Outliner<'m> {
+    pub fn new(marks: &'m BTreeSet<u64>, dialect: Dialect, ignores_order: bool) -> Outliner<'m> {
         Outliner {
-            outline: Outline::default(),
+            outline: Outline { ignores_order, ..Outline::default() },
             marks,
             next_mark: marks.first().copied(),
             dialect,
-            sum: 0,
+            sum: Sums::default(),
         }
     }
 
@@ -84,12 +117,14 @@ impl<'m> Outliner<'m> {
         }
         let meant = meaning(self.dialect, entry.kind, entry.payload_bytes());
         let payload = meant.as_ref().map_or(entry.payload_bytes(), String::as_bytes);
-        let parts = [entry.kind.as_str().as_bytes(), payload, entry.extensions_bytes()];
-        let [a, b, c, d, ..] = parts
-            .into_iter()
-            .fold(index.0, |seed, part| xxh3_64_with_seed(part, seed))
-            .to_le_bytes();
-        self.sum = self.sum.wrapping_add(u32::from_le_bytes([a, b, c, d]));
+        let sum = &mut self.sum;
+        sum.exact = sum.exact.wrapping_add(hash(entry, payload));
+        if self.outline.ignores_order {
+            let Digests { value, parts } =
+                Digests::of(self.dialect, entry.kind, entry.payload_bytes());
+            sum.value = sum.value.wrapping_add(hash(entry, &value.to_le_bytes()));
+            sum.parts = sum.parts.wrapping_add(hash(entry, &parts.to_le_bytes()));
+        }
         self.outline.has_extensions |= !entry.extensions_bytes().is_empty();
     }
 
@@ -111,6 +146,21 @@ pub(super) struct Contents {
     pub different: Vec<IndexRange>,
     /// No digests cover these.
     pub unknown: Vec<IndexRange>,
+    /// In each of these, some entry differs, but only in an order that may mean nothing.
+    pub reordered: Vec<IndexRange>,
+    /// In each of these, some entry has other bytes, and an outline lacks the digests that would show more.
+    pub unproven: Vec<IndexRange>,
+}
+
+/// What the digests of two logs can show.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Proof {
+    /// Nothing, so that all shared entries are unknown.
+    Nothing,
+    /// Entries with other bytes differ.
+    Bytes,
+    /// Each node has encoded its own entries.
+    Values,
 }
 
 impl Outline {
@@ -146,13 +196,12 @@ impl Outline {
         shared
     }
 
-    /// Without `has_digests`, all shared entries are unknown.
-    pub fn compare(&self, other: &Outline, by_terms: bool, has_digests: bool) -> Contents {
+    pub fn compare(&self, other: &Outline, by_terms: bool, proof: Proof) -> Contents {
         let mut contents = Contents::default();
         let between =
             |from: u64, end: u64| IndexRange::new(LogIndex(from), LogIndex(end.checked_sub(1)?));
         for shared in self.shared(other, by_terms) {
-            if !has_digests {
+            if proof == Proof::Nothing {
                 contents.unknown.push(shared);
                 continue;
             }
@@ -160,16 +209,20 @@ impl Outline {
             let end = shared.last().0.saturating_add(1);
             let mut before = None;
             for (mark, own) in self.digests.range(from..=end) {
-                let Some(gap) = other.digests.get(mark).map(|theirs| own.wrapping_sub(*theirs))
-                else {
+                let Some(gap) = other.digests.get(mark).map(|theirs| own.minus(*theirs)) else {
                     continue;
                 };
-                match before.replace(gap) {
-                    None => contents.unknown.extend(between(from, *mark)),
-                    Some(before) if before != gap => {
-                        contents.different.extend(between(from, *mark))
+                let range = between(from, *mark);
+                match before.replace(gap).map(|before| gap.minus(before)) {
+                    None => contents.unknown.extend(range),
+                    Some(Sums { exact: 0, .. }) => {}
+                    Some(_) if proof == Proof::Bytes => contents.different.extend(range),
+                    Some(_) if !self.ignores_order || !other.ignores_order => {
+                        contents.unproven.extend(range);
                     }
-                    Some(_) => {}
+                    Some(Sums { value: 0, .. }) => {}
+                    Some(Sums { parts: 0, .. }) => contents.reordered.extend(range),
+                    Some(_) => contents.different.extend(range),
                 }
                 from = *mark;
             }

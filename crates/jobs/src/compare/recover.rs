@@ -27,6 +27,10 @@ pub(crate) use choice::{choose_survivor, lone_copy, one_history, renamed_voter, 
 pub use survivor::Survivor;
 pub(super) use survivor::{chunk_refusal, own_way, recorded_id};
 
+/// Why a difference against a summary of a release up to 0.10.0 proves nothing.
+pub const OLD_SUMMARY: &str = "a summary of an earlier release cannot show whether entries differ, or only \
+    the order of a map in them. Make it again with this release";
+
 /// The `result` object in the JSON output of `recover`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Recovery {

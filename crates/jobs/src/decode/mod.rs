@@ -9,6 +9,7 @@ mod d_engine;
 mod etcd;
 mod hashicorp;
 mod openraft;
+pub(crate) mod order;
 mod readable;
 mod search;
 mod sofa;

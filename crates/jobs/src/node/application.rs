@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::{EntryKind, GroupId, IndexRange, LogId};
 use crate::node::election::Given;
 use crate::node::{Log, Membership, NodeState};
+use crate::store::codec::ValueCodec;
 use crate::store::embedded::{EntryForm, Marks, recorded_node_id};
 use crate::store::servers::Recovers;
 use crate::store::{Format, Recognised};
@@ -62,6 +63,15 @@ impl Application {
             shows_kinds: forms.iter().all(|form| form.shows_kinds),
             encodings: forms.into_iter().map(|form| form.name).collect(),
         })
+    }
+}
+
+impl Application {
+    /// Whether the names of its encodings show that the application runs raft-rs.
+    pub(crate) fn has_encoding_of_raft_rs(&self) -> bool {
+        let of_raft_rs = ValueCodec::IN_REDB.iter().filter(|codec| codec.is_of_raft_rs());
+        let mut names = of_raft_rs.map(|codec| codec.as_str());
+        names.any(|name| self.encodings.iter().flatten().any(|own| own.ends_with(name)))
     }
 }
 

@@ -307,6 +307,10 @@ impl<'s> MembershipReader<'s> {
         MembershipReader { state, dialect, layout, has_whole_rows }
     }
 
+    pub fn dialect(&self) -> Dialect {
+        self.dialect
+    }
+
     /// Whether `entry` may be a membership that raftlog cannot decode. An application's own payload
     /// type can have a variant that raftlog does not know, such as a command together with a membership.
     pub fn is_undecoded(&self, entry: &Entry) -> bool {

@@ -90,6 +90,8 @@ pub struct NodeState {
     pub(crate) keys: Keys,
     /// Set for an application on openraft or raft-rs.
     pub(crate) application: Option<application::Application>,
+    /// Whether other nodes may have its entries in other bytes; see [`order`](crate::decode::order).
+    pub(crate) encodes_own_entries: bool,
     /// What its state database holds, if that was read.
     pub(crate) state: Option<StateMark>,
     /// Other logs in the data directory. They were not read, but the server may use one of them.

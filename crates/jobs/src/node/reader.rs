@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::decode::order::is_encoded_by_each_node;
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
 use crate::layout_file;
 use crate::model::LogIndex;
@@ -10,7 +11,7 @@ use crate::model::remedy::{Rejoin, Remedy};
 use crate::model::{
     Code, FaultKind, Finding, Findings, GroupId, IndexRange, LogState, Place, Severity,
 };
-use crate::node::application::Application;
+use crate::node::application::{Application, is_embedded};
 use crate::node::entries::{EntryVisitor, Onlookers, Pass};
 use crate::node::log::LogReader;
 use crate::node::snapshots::{changed_values, check_snapshots, foreign_snapshot};
@@ -503,6 +504,9 @@ impl<'s> Reader<'s> {
             cluster,
             keys: Keys::of(&logs),
             application: Application::of(description, &logs),
+            encodes_own_entries: description.is_of_application()
+                && is_embedded(description)
+                && logs.iter().all(|log| is_encoded_by_each_node(&log.state)),
             state: self.state,
             logs,
             other_logs: description.other_logs.clone(),

@@ -556,7 +556,7 @@ impl Cluster<'_> {
         has_unexplained_conflict
             || comparison.is_sharded()
             || comparison.outcome.cluster.groups.len() > 1
-            || comparison.refuse_separate_quorums().is_err()
+            || comparison.refuse_doubtful_history().is_err()
             || has_unexplained_data
     }
 }

@@ -26,7 +26,7 @@ impl Planner<'_> {
         if !are_intact
             || has_useful_backup
             || comparison.serious_conflict().is_some()
-            || comparison.refuse_separate_quorums().is_err()
+            || comparison.refuse_doubtful_history().is_err()
         {
             return None;
         }

@@ -18,6 +18,8 @@ use crate::ui::report::{Paint, causes, words};
 /// A store of TiKV has thousands of groups, and one fault affects most of them.
 const GROUPS_SHOWN: usize = 3;
 
+pub const REORDERED: &str = "entries that differ only in their inner order cannot be checked";
+
 pub fn headline(comparison: &Comparison, paint: Paint) -> String {
     let status = match comparison.status() {
         ClusterStatus::Ok => Status::Ok,
@@ -28,7 +30,11 @@ pub fn headline(comparison: &Comparison, paint: Paint) -> String {
         ClusterStatus::Diverged => Status::Diverged,
         _ => Status::Damaged,
     };
-    status.line(meaning(comparison), paint)
+    let mut meaning = meaning(comparison);
+    if comparison.has_reordered_entries() && comparison.serious_conflict().is_none() {
+        meaning += &format!("; {REORDERED}");
+    }
+    status.line(meaning, paint)
 }
 
 fn meaning(comparison: &Comparison) -> String {
@@ -80,6 +86,7 @@ fn meaning(comparison: &Comparison) -> String {
             format!("{} {verb} damaged{then}", list(&damaged))
         }
         Concern::NodesLeftOut => format!("{} could not be compared", list(&left_out)),
+        Concern::OldSummaries => "the summaries are too old to show whether the nodes agree".to_owned(),
         Concern::TooFewVoters if comparison.is_sharded() => groups::without_leader(comparison),
         Concern::TooFewVoters => {
             let may = if comparison.joint_groups.is_empty() { "are" } else { "may be" };

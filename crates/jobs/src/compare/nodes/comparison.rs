@@ -9,8 +9,8 @@ use super::shards::Shards;
 use super::subject::{Compared, Entrant};
 use super::twins::twins;
 use super::{
-    Conflict, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome, Untold, WhyNotKind,
-    compare_nodes,
+    Conflict, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome, Untold, UntoldKind,
+    WhyNotKind, compare_nodes,
 };
 use crate::compare::Error;
 use crate::compare::members_file::MembersFile;
@@ -63,8 +63,11 @@ pub struct Comparison {
     /// What the operator must check first, if the files leave open whether they share one history.
     #[doc(hidden)]
     pub doubt_about_history: Option<String>,
-    /// What the summaries among the nodes cannot tell.
+    /// What the comparison cannot tell.
     pub untold: Vec<Untold>,
+    /// The paths of the summaries that must be made again before the nodes can be compared.
+    #[doc(hidden)]
+    pub old_summaries: Vec<String>,
     /// What was compared besides the logs.
     pub compared_state: Option<&'static str>,
     /// See `without_voter` among the server's facts.
@@ -168,6 +171,11 @@ impl Comparison {
         Ok(comparison)
     }
 
+    /// Whether entries count as equal although only the application can check that.
+    pub fn has_reordered_entries(&self) -> bool {
+        self.untold.iter().any(|untold| untold.kind == UntoldKind::Order)
+    }
+
     /// The error about committed entries that a majority lacks.
     pub(crate) fn lost_commit(&self) -> Option<&Finding> {
         self.outcome.findings.iter().find(|finding| finding.code == Code::LOST_COMMIT)
@@ -201,7 +209,7 @@ impl Comparison {
     #[doc(hidden)]
     pub fn node_to_keep(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
         self.refuse_different_states()?;
-        self.refuse_separate_quorums()?;
+        self.refuse_doubtful_history()?;
         let cluster = &self.outcome.cluster;
         // The members of such a server may be encrypted, and then raftlog can only say which log is the newest.
         if let Some(way) = self.own_recovery

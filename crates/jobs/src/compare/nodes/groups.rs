@@ -90,6 +90,7 @@ pub(super) fn compare_logs(
             } else {
                 merge.run(&mut sides, ahead.next_group(), &mut meter, observer)?;
             }
+            results.untold.extend(Untold::of_order(&merge, nodes, group));
             results.collect_objections(group, &mut merge);
             results.judge_group(group, merge);
         }

@@ -4,7 +4,7 @@
 //!
 //! 1. The *common entry* is the entry that most nodes have. A tie goes to the highest term. If a
 //!    snapshot ends at the index, only entries of the snapshot's term can be the common entry. `fields`
-//!    decides whether two entries are the same.
+//!    and `reordered` decide whether two entries are the same.
 //! 2. A log *agrees* if it has the common entry, or has no entry but *covers* the index with a snapshot or
 //!    a compaction. After the first index at which it does not agree, it never agrees again.
 //! 3. If only one log has the common entry, while another node covers the index, that node may have had
@@ -14,6 +14,7 @@
 
 mod conflicts;
 mod fields;
+mod reordered;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -153,6 +154,8 @@ pub(super) struct LogMerge<'n> {
     pub(super) lanes: Vec<Lane<'n>>,
     /// For the positions of two nodes, the lower one first: where their logs part.
     pub(super) partings: BTreeMap<(usize, usize), Parting>,
+    /// For two such positions: from the first to the last entry that may differ only in its order.
+    pub(super) reordered: BTreeMap<(usize, usize), IndexRange>,
     /// Whether any conflict has been recorded.
     has_conflict: bool,
     /// The first index at which one node has a no-op and another a command of the same term, and these nodes.
@@ -189,6 +192,7 @@ impl<'n> LogMerge<'n> {
             fields,
             lanes: nodes.iter().map(|node| Lane::new(node, group)).collect(),
             partings: BTreeMap::new(),
+            reordered: BTreeMap::new(),
             has_conflict: false,
             skipped: None,
             other_conflict: None,
@@ -275,7 +279,8 @@ impl<'n> LogMerge<'n> {
                 if let Some(before) = index.previous() {
                     self.compare_snapshots(&snapshot_ends, Some(before));
                 }
-                self.compare_entries(index, row);
+                let alike = self.in_one_order(row);
+                self.compare_entries(index, alike.as_deref().unwrap_or(row));
             })?;
             self.compare_snapshots(&snapshot_ends, None);
             Ok(())

@@ -12,13 +12,13 @@ use super::ComparedNode;
 use super::merge::LogMerge;
 use super::subject::Origin;
 use crate::compare::group::Side;
-use crate::compare::outline::Outline;
+use crate::compare::outline::{Outline, Proof};
 use crate::compare::side_by_side::Failure;
 use crate::compare::summary::{marks_of, outline_of};
 use crate::event::{Meter, Observer};
 use crate::model::{Entry, GroupId, IndexRange, LogIndex};
 
-/// Something that a summary cannot tell.
+/// Something that the comparison cannot tell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Untold {
@@ -41,6 +41,30 @@ pub enum UntoldKind {
     Contents,
     /// The contents of some of these entries differ. The conflict is reported at the first of them.
     FirstDifference,
+    /// Some of these entries differ only in the order of their parts, as a set does, or a map that raftlog
+    /// does not decode. They count as equal, but only the application can check that.
+    Order,
+    /// Some of these entries have other bytes. That proves nothing, because a summary is from a release that
+    /// did not allow for the order of maps.
+    OldSummary,
+}
+
+impl Untold {
+    /// The entries in which the `nodes` of `merge` may differ only in an order.
+    pub(super) fn of_order(
+        merge: &LogMerge<'_>,
+        nodes: &[ComparedNode<'_>],
+        group: &GroupId,
+    ) -> Vec<Untold> {
+        let path = |node: usize| nodes.get(node).map_or("", |node| node.path).to_owned();
+        let untold = |(&(a, b), &entries)| Untold {
+            group: group.clone(),
+            kind: UntoldKind::Order,
+            entries,
+            nodes: [path(a), path(b)],
+        };
+        merge.reordered.iter().map(untold).collect()
+    }
 }
 
 /// The outline of each node's log. `sides` has those nodes that are stores.
@@ -65,7 +89,7 @@ pub(super) fn read(
         outlines.push(if let Some(outline) = recorded(node) {
             outline
         } else if let Some((side, log)) = sides.next().zip(node.content.log(group)) {
-            outline_of(side, log, &marks, meter, observer)
+            outline_of(side, log, &marks, node.content.encodes_own_entries, meter, observer)
                 .map_err(|error| Failure { node: Some(position), error })?
         } else {
             Outline::default()
@@ -91,7 +115,14 @@ pub(super) fn merge(
             let have_no_extensions = !outline_a.has_extensions && !outline_b.has_extensions;
             let fields = merge.fields_between(a, b).entry;
             let has_digests = fields.payload && (hold_extensions || have_no_extensions);
-            let contents = outline_a.compare(outline_b, fields.term, has_digests);
+            let proof = if !has_digests {
+                Proof::Nothing
+            } else if merge.fields.has_own_order {
+                Proof::Values
+            } else {
+                Proof::Bytes
+            };
+            let contents = outline_a.compare(outline_b, fields.term, proof);
             let tell = |kind, entries| {
                 let nodes = [node_a, node_b].map(|node| node.path.to_owned());
                 Untold { group: group.clone(), kind, entries, nodes }
@@ -99,6 +130,11 @@ pub(super) fn merge(
             untold.extend(
                 contents.unknown.into_iter().map(|entries| tell(UntoldKind::Contents, entries)),
             );
+            for range in contents.reordered {
+                merge.record_reordered(a, b, range);
+            }
+            let unproven = contents.unproven.into_iter().find(|range| Some(*range) != own_first);
+            untold.extend(unproven.map(|entries| tell(UntoldKind::OldSummary, entries)));
             if let Some(first) =
                 contents.different.into_iter().find(|range| Some(*range) != own_first)
             {

@@ -12,7 +12,7 @@ use super::lost_commits::is_possible_loss;
 use super::procedures::has_remedy;
 use super::{Comparison, Conflict, GroupVerdict, NodeView, START_IN_ORDER, Standing};
 use crate::compare::addresses::Address;
-use crate::compare::recover::{Refusal, lone_copy, renamed_voter};
+use crate::compare::recover::{OLD_SUMMARY, Refusal, lone_copy, renamed_voter};
 use crate::model::remedy::Advice;
 use crate::model::{Code, Finding};
 
@@ -48,6 +48,8 @@ pub enum Concern<'c> {
     DifferentData,
     Damage,
     NodesLeftOut,
+    /// See [`Comparison::old_summaries`].
+    OldSummaries,
     TooFewVoters,
     DoubtfulNodes,
     /// A majority lacks entries that an old copy among them may have acknowledged.
@@ -78,6 +80,7 @@ impl Comparison {
         match self.standing() {
             Standing::Damaged => Some(Concern::Damage),
             Standing::Partial => Some(Concern::NodesLeftOut),
+            Standing::Doubtful if !self.old_summaries.is_empty() => Some(Concern::OldSummaries),
             Standing::Doubtful if self.lacks_majority() && are_all_compared => {
                 Some(Concern::TooFewVoters)
             }
@@ -98,7 +101,9 @@ impl Comparison {
             Some(Concern::Damage) => ClusterStatus::Damaged,
             Some(Concern::NodesLeftOut) => ClusterStatus::Incomplete,
             Some(Concern::TooFewVoters) => ClusterStatus::NoQuorum,
-            Some(Concern::DoubtfulNodes | Concern::PossibleLoss) => ClusterStatus::Warning,
+            Some(Concern::DoubtfulNodes | Concern::PossibleLoss | Concern::OldSummaries) => {
+                ClusterStatus::Warning
+            }
             None => ClusterStatus::Ok,
         }
     }
@@ -130,7 +135,11 @@ impl Comparison {
         self.outcome.findings.iter().find(|finding| finding.code == Code::SEPARATE_QUORUMS)
     }
 
-    pub(crate) fn refuse_separate_quorums(&self) -> Result<(), Refusal> {
+    /// Refuses nodes that may have two histories, although their entries show no conflict.
+    pub(crate) fn refuse_doubtful_history(&self) -> Result<(), Refusal> {
+        if !self.old_summaries.is_empty() {
+            return Err(Refusal::doubtful(&self.old_summaries.join(", "), OLD_SUMMARY));
+        }
         let Some(finding) = self.separate_quorums() else { return Ok(()) };
         let mut paths = Vec::new();
         for node in &self.outcome.cluster.nodes {
@@ -159,7 +168,7 @@ impl Comparison {
 
     /// Whether `recover` is the next step if the missing voters are permanently lost.
     pub fn suggests_recovery(&self) -> bool {
-        if !self.lacks_majority() || self.separate_quorums().is_some() {
+        if !self.lacks_majority() || self.refuse_doubtful_history().is_err() {
             return false;
         }
         if self.is_sharded() {

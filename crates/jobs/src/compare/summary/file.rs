@@ -8,6 +8,7 @@ mod finding;
 mod log;
 mod members;
 mod node;
+mod order;
 mod state;
 mod text;
 
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::compare::summary::Summary;
 use crate::compare::summary::file::node::NodeNote;
+use crate::compare::summary::file::order::OrderNote;
 use crate::compare::summary::file::state::StateNote;
 use crate::model::{Code, GroupId, LogId, LogIndex, Term};
 use crate::node::application::Application;
@@ -97,6 +99,10 @@ pub struct SummaryFile {
     /// it is outside `checksum`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     origin: Option<OriginNote>,
+    /// For a log in redb or FastLog: the digests that ignore the order within an entry. Releases up to 0.10.0
+    /// lack this field, so it has a checksum of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unordered: Option<OrderNote>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
@@ -142,6 +148,7 @@ impl Summary {
             log_table: None,
             application: None,
             origin: None,
+            unordered: None,
         };
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
@@ -166,6 +173,8 @@ impl Summary {
         file.origin = origin.filter(|origin| *origin != LogOrigin::default()).map(|origin| {
             OriginNote { restored: origin.is_restored, first_request: origin.first_request }
         });
+        let embedded = self.read.as_deref().ok().filter(|read| read.traits.is_redb_or_fastlog());
+        file.unordered = embedded.map(OrderNote::of);
         file.compact() + "\n"
     }
 
@@ -200,6 +209,7 @@ impl Summary {
         let log_table = file.log_table.take();
         let application = file.application.take();
         let origin = file.origin.take();
+        let unordered = file.unordered.take();
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
@@ -209,6 +219,7 @@ impl Summary {
             node.map(|node| node.read(&host, state, codes, harmless).map(Box::new)).transpose()?;
         if let Some(read) = &mut read {
             read.node.application = application;
+            OrderNote::add(unordered, read)?;
             read.log_table = log_table;
             if let Some(OriginNote { restored, first_request }) = origin {
                 read.origin = LogOrigin { is_restored: restored, first_request };

@@ -173,13 +173,16 @@ impl Summary {
         let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
         let mut side = Side::new(source.store);
         let mut outlines = BTreeMap::new();
+        let ignores_order = node.encodes_own_entries;
         for log in &node.logs {
-            let mut outline = outline_of(&mut side, log, &marks_of(log), &mut meter, observer)?;
+            let marks = marks_of(log);
+            let mut outline =
+                outline_of(&mut side, log, &marks, ignores_order, &mut meter, observer)?;
             // Damage may have taken an entry at one end, on which the marks depend.
             let marks = Outline::summary_marks(&outline.runs);
             if !marks.iter().all(|mark| outline.digests.contains_key(mark)) {
-                outline =
-                    outline_of(&mut Side::new(side.store), log, &marks, &mut meter, observer)?;
+                let again = &mut Side::new(side.store);
+                outline = outline_of(again, log, &marks, ignores_order, &mut meter, observer)?;
             }
             outlines.insert(log.group.clone(), outline);
         }
@@ -255,10 +258,12 @@ pub(super) fn outline_of(
     side: &mut Side<'_>,
     log: &Log,
     marks: &BTreeSet<u64>,
+    ignores_order: bool,
     meter: &mut Meter,
     observer: &mut dyn Observer,
 ) -> Result<Outline, Error> {
-    let mut outliner = Outliner::new(marks, memberships(&log.state, side.store.profile()).dialect);
+    let dialect = memberships(&log.state, side.store.profile()).dialect;
+    let mut outliner = Outliner::new(marks, dialect, ignores_order);
     std::thread::scope(|scope| {
         let entries = side.log(scope, &log.group, IndexRange::ALL)?;
         let read = read_side_by_side(

@@ -6,6 +6,7 @@
 //!
 //! - The entries are from different leaders, and a later leader may have replaced one of them: the
 //!   index is not known to be committed in both replicas, and no equal entry follows before a break.
+//! - The entries are from the same leader, and differ only in an order (`decode::order`).
 //! - The entries are from the same leader, and one is visibly broken.
 //! - The entries are from the same leader, one is less sound than the other, the replicas agree on
 //!   a later distinctive entry, and there are only a few such differences.
@@ -56,9 +57,12 @@ impl Table<'_> {
             if a.same_as == b.same_as {
                 is_matched = true;
                 kinship.agreed += count;
-                if row.is_distinctive {
+                if row.confirms(one, other) {
                     kinship.agreed_to.get_or_insert(last);
                 }
+                continue;
+            }
+            if a.alike_as == b.alike_as {
                 continue;
             }
             let agree_later = kinship.agreed_to.is_some();

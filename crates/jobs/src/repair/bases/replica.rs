@@ -6,13 +6,16 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{GroupId, IndexRange, LogId, LogIndex};
+use crate::decode::order::is_encoded_by_each_node;
+use crate::model::{Dialect, GroupId, IndexRange, LogId, LogIndex};
+use crate::node::MembershipReader;
 use crate::repair::bases::Source;
 use crate::repair::bases::placing::Placement;
 use crate::repair::ranges::IndexSet;
 use crate::repair::zeros;
+use crate::store::embedded::Marks;
 use crate::store::salvage::Remnant;
-use crate::store::servers::{EntryCheck, Soundness};
+use crate::store::servers::{EntryCheck, Soundness, is_hashicorp_log};
 use crate::store::{Entries, Format, Located, StoreError};
 use crate::vfs::Fs;
 
@@ -70,6 +73,17 @@ impl<'s> Replica<'s> {
 
     pub fn format(&self) -> Format {
         self.reader.source.format()
+    }
+
+    /// How its memberships are encoded, if other replicas may have its entries in another order.
+    pub fn dialect_of_own_order(&self) -> Option<Dialect> {
+        let format = self.format();
+        let state = &self.remnant.state;
+        let is_of_application = matches!(format, Format::Redb | Format::FastLog)
+            && (state.schema.is_none() || Marks::of(state).is_some())
+            && !is_hashicorp_log(format, state);
+        (is_of_application && is_encoded_by_each_node(state))
+            .then(|| MembershipReader::new(format, state).dialect())
     }
 
     pub fn group(&self) -> &GroupId {

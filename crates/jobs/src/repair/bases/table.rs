@@ -7,8 +7,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::decode::order::Digests;
 use crate::event::{Meter, Observer};
-use crate::model::{Candidate, Entry, EntryKind, IndexRange, LogId, LogIndex, Term, TimeForm};
+use crate::model::{
+    Candidate, Dialect, Entry, EntryKind, IndexRange, LogId, LogIndex, Term, TimeForm,
+};
 use crate::node::MembershipReader;
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::{Unused, UnusedKind};
@@ -35,6 +38,9 @@ pub(super) struct Cell {
     /// The first replica with equal entries, which may be this one. Two cells of a row have equal
     /// entries if this field is equal.
     pub same_as: usize,
+    /// As `same_as`, also for entries that may differ only in their order. The two fields differ only where
+    /// an entry is unverified, so that the verified one is preferred.
+    pub alike_as: usize,
     /// Checked only where the node lacks the entries, or the replicas differ.
     pub soundness: Soundness,
 }
@@ -46,9 +52,17 @@ pub(super) struct Row {
     /// Whether two clusters are unlikely to agree here. Unrelated clusters do agree on the empty
     /// entries of new leaders, for example.
     pub is_distinctive: bool,
+    /// The pairs of replicas, the later one first, whose distinctive entries here all differ in an order that
+    /// may mean nothing.
+    unconfirmed: Vec<(usize, usize)>,
 }
 
 impl Row {
+    /// Whether it shows that two replicas with equal entries here have one history.
+    pub fn confirms(&self, one: usize, other: usize) -> bool {
+        self.is_distinctive && !self.unconfirmed.contains(&(one.max(other), one.min(other)))
+    }
+
     pub fn cell(&self, replica: usize) -> Option<&Cell> {
         self.cells.get(replica)?.as_ref()
     }
@@ -84,6 +98,7 @@ impl<'s> Table<'s> {
         observer: &mut dyn Observer,
     ) -> Result<Table<'s>, StoreError> {
         let layout = replicas.iter().find_map(|replica| GroupLayout::of(&replica.remnant.state));
+        let dialect = replicas.first().and_then(Replica::dialect_of_own_order);
         let mut cursors = Vec::new();
         for replica in &replicas {
             cuts.extend(&replica.breaks);
@@ -114,9 +129,14 @@ impl<'s> Table<'s> {
             let bytes = entries.clone().map(|entry| entry.payload_bytes().len() as u64).sum();
             meter.entry(bytes, observer).map_err(|_| StoreError::Stopped)?;
             let mut cells = table.cells_of(&found, &mut cursors, layout.as_ref());
+            let mut unconfirmed = Vec::new();
+            if let Some(dialect) = dialect {
+                unconfirmed = table.join_reordered(dialect, index, &found, &mut cells);
+            }
             table.examine(&found, &mut cells, check);
             let is_distinctive = entries.clone().all(is_distinctive);
-            table.add(Row { range: IndexRange::single(index), cells, is_distinctive }, &cuts);
+            let range = IndexRange::single(index);
+            table.add(Row { range, cells, is_distinctive, unconfirmed }, &cuts);
             if table.rows.len() * table.replicas.len() > CELLS_MAX {
                 let why = "the logs differ or change their term in too many places to be compared";
                 for base in table.bases() {
@@ -212,9 +232,50 @@ impl<'s> Table<'s> {
                     && other.as_ref().is_some_and(|other| are_equal(entry, &other.entry, replica))
             });
             let same_as = first_equal.unwrap_or(cells.len());
-            cells.push(Some(Cell { leader, same_as, soundness: Soundness::Sound }));
+            cells.push(Some(Cell {
+                leader,
+                same_as,
+                alike_as: same_as,
+                soundness: Soundness::Sound,
+            }));
         }
         cells
+    }
+
+    /// Lets the entries at `index` count as equal if they differ only in their order. Returns the pairs of
+    /// replicas for which only the application could confirm that.
+    fn join_reordered(
+        &self,
+        dialect: Dialect,
+        index: LogIndex,
+        found: &[Option<Located>],
+        cells: &mut [Option<Cell>],
+    ) -> Vec<(usize, usize)> {
+        let mut unconfirmed = Vec::new();
+        if cells.iter().flatten().map(|cell| cell.same_as).is_sorted_by(|a, b| a == b) {
+            return unconfirmed;
+        }
+        let are_verified = !self.replicas.iter().any(|replica| replica.unverified.contains(index));
+        let mut earlier: Vec<(usize, Cell, Digests)> = Vec::new();
+        for (at, (located, cell)) in found.iter().zip(cells).enumerate() {
+            let (Some(Located { entry, .. }), Some(cell)) = (located, cell) else { continue };
+            let digests = Digests::of(dialect, entry.kind, entry.payload_bytes());
+            for (other, known, known_digests) in &earlier {
+                if known.leader != cell.leader || known_digests.parts != digests.parts {
+                    continue;
+                }
+                let is_equal = known_digests.value == digests.value;
+                cell.alike_as = known.alike_as;
+                if is_equal || are_verified {
+                    cell.same_as = known.same_as;
+                }
+                if !is_equal {
+                    unconfirmed.push((at, *other));
+                }
+            }
+            earlier.push((at, cell.clone(), digests));
+        }
+        unconfirmed
     }
 
     /// Looks for damage in the entries, and for parts of the node's entry that a base does not store.
@@ -279,6 +340,11 @@ impl<'s> Table<'s> {
             && let Some(range) = IndexRange::new(last.range.first(), row.range.last())
         {
             last.range = range;
+            if !last.is_distinctive {
+                last.unconfirmed = row.unconfirmed;
+            } else if row.is_distinctive {
+                last.unconfirmed.retain(|pair| row.unconfirmed.contains(pair));
+            }
             last.is_distinctive |= row.is_distinctive;
         } else {
             self.rows.push(row);

@@ -15,11 +15,11 @@ use crate::compare::nodes::shards::Shards;
 use crate::compare::nodes::subject::Origin;
 use crate::compare::nodes::{
     Cluster, ComparedNode, Comparison, Conflict, ConflictKind, GroupVerdict, Obstacles, Outcome,
-    objections, old_leaders, procedures, unknown_members,
+    Untold, UntoldKind, objections, old_leaders, procedures, unknown_members,
 };
 use crate::compare::recover;
 use crate::model::remedy::Advice;
-use crate::model::{Code, Finding, Findings, GroupId, LogIndex};
+use crate::model::{Code, Finding, Findings, GroupId, LogIndex, Severity};
 use crate::node::advise;
 use crate::store::servers::Recovers;
 
@@ -60,6 +60,11 @@ impl Results<'_> {
             objections::apply(objection, &mut outcome);
         }
 
+        let old_summaries = old_summaries(nodes, &self.untold);
+        if !old_summaries.is_empty() {
+            outcome.findings.push(warning_of_old_summaries(&old_summaries));
+        }
+
         let waiting = ordered_groups.iter().flat_map(old_leaders::Group::waiting_paths);
         let mut servers = nodes.iter().filter_map(|node| node.content.server);
         Comparison {
@@ -77,6 +82,7 @@ impl Results<'_> {
             group_counts: group_counts(nodes, groups),
             why_separate: self.separation.map(|separation| separation.why.clone()),
             untold: self.untold,
+            old_summaries,
             compared_state: compared_state(nodes),
             has_outdated_voters,
             without_voter: way_without_voter(nodes),
@@ -97,6 +103,23 @@ impl Results<'_> {
             doubt_about_history: None,
         }
     }
+}
+
+/// The paths of the summaries that lack the digests which would explain a difference.
+fn old_summaries(nodes: &[ComparedNode<'_>], untold: &[Untold]) -> Vec<String> {
+    if untold.iter().all(|untold| untold.kind != UntoldKind::OldSummary) {
+        return Vec::new();
+    }
+    let is_old = |node: &&ComparedNode<'_>| match node.source {
+        Origin::Summary(_, read) => read.outlines.values().any(|outline| !outline.ignores_order),
+        Origin::Store(_) => false,
+    };
+    nodes.iter().filter(is_old).map(|node| node.path.to_owned()).collect()
+}
+
+fn warning_of_old_summaries(paths: &[String]) -> Finding {
+    let found = format!("{}: {}", paths.join(", "), recover::OLD_SUMMARY);
+    Finding::note(Code::UNCHECKED, found).as_severity(Severity::Warning)
 }
 
 /// The first conflict of the most serious kind.

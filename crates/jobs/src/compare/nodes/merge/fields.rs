@@ -12,6 +12,8 @@ pub struct Fields {
     pub own_first_entry: bool,
     /// Whether payloads and kinds can be compared only between some of the nodes.
     pub has_mixed_encodings: bool,
+    /// Whether equal payloads may differ in their order.
+    pub has_own_order: bool,
 }
 
 impl Fields {
@@ -32,7 +34,9 @@ impl Fields {
                 .take(position)
                 .any(|other| node.content.has_other_encoding_than(other.content))
         });
-        Fields { entry, own_first_entry, has_mixed_encodings }
+        let has_own_order =
+            entry.payload && nodes.iter().all(|node| node.content.encodes_own_entries);
+        Fields { entry, own_first_entry, has_mixed_encodings, has_own_order }
     }
 
     /// Between nodes that encode their entries differently, payloads, kinds and extensions do not count.

@@ -273,7 +273,7 @@ impl Comparison {
         blank: &[String],
     ) -> Option<Result<ShardedRecovery, NoRestart>> {
         let shards = self.shards.as_ref()?;
-        if self.serious_conflict().is_some() || self.refuse_separate_quorums().is_err() {
+        if self.serious_conflict().is_some() || self.refuse_doubtful_history().is_err() {
             return None;
         }
         if !shards.is_sharded && !self.needs_all_survivors(voters, blank.len()) {

@@ -6,7 +6,7 @@ use data_encoding::BASE64;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::compare::outline::Outline;
+use crate::compare::outline::{Outline, Sums};
 use crate::compare::summary::file::members::{
     MembersNote, MembersReader, MembersWriter, ServerNote,
 };
@@ -65,7 +65,7 @@ impl LogNote {
         let founders = log.founders.as_ref().map(|members| writer.note(members));
         let members = log.membership.as_ref().map(|members| writer.note(members));
         let earlier_members = log.earlier.iter().map(|members| writer.note(members)).collect();
-        let digest = |mark| outline.digests.get(&mark).copied().unwrap_or_default().to_le_bytes();
+        let digest = |mark| outline.digests.get(&mark).map_or(0, |sums| sums.exact).to_le_bytes();
         let digests: Vec<u8> =
             Outline::summary_marks(&outline.runs).into_iter().flat_map(digest).collect();
         let kinds = EntryKind::ALL.into_iter().zip(log.by_kind).filter(|(_, count)| *count > 0);
@@ -180,8 +180,9 @@ impl LogNote {
             return Err(invalid("terms"));
         }
         let digests = bytes.as_chunks().0.iter().copied().map(u32::from_le_bytes);
+        let digests = digests.map(|exact| Sums { exact, ..Sums::default() });
         let digests = marks.into_iter().zip(digests).collect();
-        Ok(Outline { runs, digests, has_extensions: self.has_extensions })
+        Ok(Outline { runs, digests, ignores_order: false, has_extensions: self.has_extensions })
     }
 }
 
@@ -218,6 +219,6 @@ fn range_of(first: u64, last: u64) -> Result<IndexRange, NoSummary> {
     IndexRange::new(LogIndex(first), LogIndex(last)).ok_or_else(|| invalid("range"))
 }
 
-fn from_base64(text: &str) -> Result<Vec<u8>, NoSummary> {
+pub(super) fn from_base64(text: &str) -> Result<Vec<u8>, NoSummary> {
     BASE64.decode(text.as_bytes()).map_err(|_| invalid("base64"))
 }

@@ -98,6 +98,7 @@ impl NodeNote {
             server: self.server.map(server).transpose()?,
             keys,
             application: None,
+            encodes_own_entries: false,
             state,
             against_start,
             starts_despite,

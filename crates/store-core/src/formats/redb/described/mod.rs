@@ -61,6 +61,8 @@ mod write;
 
 #[doc(hidden)]
 pub use confirmed::ConfirmedLayout;
+#[doc(hidden)]
+pub use field::{Node, Syntax};
 pub use layout::LogLayout;
 #[doc(hidden)]
 pub use layout::{LayoutPart, VALUE_CHARS_MAX, shortened};
@@ -70,7 +72,7 @@ pub use recorded::{RecordedLayout, SCHEMA_NAME};
 
 pub(super) use {
     confirmed::without_recorded_layout,
-    field::{Name, Node, Syntax},
+    field::Name,
     find::{Hint, USUAL_ID_MAX, is_one_record, possible_logs, unread_by},
     layout::Role,
     log::{DescribedLog, Found, unread_vote},
