@@ -8,7 +8,7 @@ use clap::builder::StringValueParser;
 use crate::compare::covered_hole::start_after_covered_hole;
 use crate::compare::{self, Difference, Options};
 use crate::inspect::EntryQuery;
-use crate::model::{GroupId, Selection};
+use crate::model::{Code, Finding, GroupId, Selection};
 use crate::node::advise;
 use crate::ui::failure::Result;
 use crate::ui::flags::*;
@@ -89,6 +89,7 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
         index: arguments.index.unwrap_or(Selection::Between(start.map(|index| index.0), None)),
         ignore: arguments.ignore.clone(),
         shows_values: arguments.state,
+        is_backup: [&reached_a, &reached_b].map(|reached| reached.backup.is_some()),
     };
     let mut outcome =
         compare::diff(a.store.as_ref(), b.store.as_ref(), &options, &mut session.watch())
@@ -116,6 +117,11 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
         &answer.findings,
         session.out,
     );
+    if outcome.has_withdrawn_grant {
+        let note = "the vote is granted only in the backup, as after a restore";
+        answer.text += &format!("note: {note}\n");
+        answer.findings.push(Finding::note(Code::UNCHECKED, note));
+    }
     if let Some(start) = start {
         answer.text +=
             &format!("not compared: the entries before {start}, which a snapshot covers\n");

@@ -48,6 +48,9 @@ pub struct Restore {
     pub dest: PathBuf,
     #[arg(long, shared = shared_flags::IN_PLACE)]
     pub in_place: bool,
+    /// Restore every byte, also the grant with which an old leader of openraft can resume
+    #[arg(long)]
+    pub exact: bool,
     #[command(flatten)]
     pub loss: LossArgs,
     #[command(flatten)]
@@ -84,7 +87,7 @@ fn restore_archive(
     }
     refuse_false_promise_of_log(session.fs.as_ref(), dest)?;
     let restore = |archive, replace_partial| {
-        let options = RestoreOptions { dry_run, replace_partial };
+        let options = RestoreOptions { dry_run, replace_partial, exact: arguments.exact };
         backup::restore(&session.fs, archive, dest, options, &mut session.watch())
     };
     let file = || backup::Source::File(path.clone());
@@ -195,7 +198,8 @@ fn restore_archive(
     answer.result = Some(done.result);
     answer.findings = done.findings;
     let files = if dry_run { path } else { dest };
-    old_leader::report(old_leader::notes(session, files, &done.manifest), answer);
+    let rehearses = dry_run && !arguments.exact;
+    old_leader::Grants::of(session, files, &done.manifest, rehearses).report(answer);
     Ok(())
 }
 

@@ -12,6 +12,7 @@
 //! - It was copied with `--live`, or is a summary from 0.6.0 or earlier: a note.
 //! - It is the FastLog of a running or killed node, and will hold an election: no finding.
 
+mod restores;
 mod withdrawal;
 
 use std::collections::BTreeSet;

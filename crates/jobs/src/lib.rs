@@ -22,6 +22,7 @@ pub mod dual;
 pub mod gate;
 #[doc(hidden)]
 pub mod histogram;
+mod imported_store;
 pub mod in_place;
 pub mod inspect;
 #[doc(hidden)]
@@ -42,6 +43,7 @@ pub mod runbook;
 #[doc(hidden)]
 pub mod source;
 mod state_store;
+mod uncovered;
 pub mod verify;
 
 #[doc(no_inline)]

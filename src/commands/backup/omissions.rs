@@ -6,6 +6,7 @@ use crate::backup::{self, BackupResult, is_needed_by_server};
 use crate::commands::backup::Resolved;
 use crate::model::remedy::Remedy;
 use crate::model::{Code, Finding, Findings, Severity};
+use crate::store::open::app_files::is_sqlite_journal;
 use crate::store::{Recognised, unused_name};
 use crate::ui::opening::is_stream;
 use crate::ui::quote::exclude_flag;
@@ -35,8 +36,11 @@ pub(super) fn offer_exclusion(
         let file = finding.file()?;
         file.strip_prefix(path).or_else(|_| file.strip_prefix(&resolved)).ok()
     });
-    let unneeded =
-        below.filter(|below| !log.is_some_and(|log| is_needed_by_server(&path.join(below), log)));
+    let is_needed = |file: &Path| {
+        log.is_some_and(|log| is_needed_by_server(file, log))
+            || is_sqlite_journal(session.fs.as_ref(), file)
+    };
+    let unneeded = below.filter(|below| !is_needed(&path.join(below)));
     let flags: Vec<String> = unneeded.take(FLAGS_MAX).map(exclude_flag).collect();
     if flags.is_empty() {
         return;

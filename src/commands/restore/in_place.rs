@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Restore, old_leader, wal_dir_flag};
+use super::old_leader::Grants;
+use super::{Restore, wal_dir_flag};
 use crate::backup::in_place::{Error, Layout, Replacement, Unpacked, require_place_of_log};
 use crate::backup::{self, RestoreOptions, RestoreResult, Restored};
 use crate::change::{Changed, Effect, Lease};
@@ -66,14 +67,19 @@ fn replace(
     else {
         return Ok(());
     };
-    let (mut done, fs, path) = if dry_run {
+    let (mut done, mut fs, path) = if dry_run {
         mount(session, &arguments.archive)?
     } else {
-        unpack(session, &arguments.archive, &in_place.scratch()?)?
+        unpack(session, arguments, &in_place.scratch()?)?
     };
     answer.backup = Some(done.provenance.clone());
     require_place_of_log(session.fs.as_ref(), node, &done.provenance)
         .map_err(|error| failure(session, arguments, error))?;
+    let rehearses = dry_run && !arguments.exact;
+    let grants = Grants::of(&session.with_fs(Arc::clone(&fs)), &path, &done.manifest, rehearses);
+    if let Some((_, rehearsed)) = &grants.rehearsed {
+        fs = Arc::clone(rehearsed);
+    }
     let unpacked = Unpacked {
         fs: &fs,
         path: &path,
@@ -82,7 +88,6 @@ fn replace(
         attributes: &done.attributes,
     };
     let allowed = arguments.loss.allowed();
-    let leader_notes = old_leader::notes(&session.with_fs(Arc::clone(&fs)), &path, &done.manifest);
     let planned = unpacked.replace(
         (&session.fs, in_place.lease.node(), node),
         (&session.clock, &session.open_options()),
@@ -133,21 +138,22 @@ fn replace(
     }
     answer.text += &findings::of_job(&done.findings, session.out);
     (answer.result, answer.findings) = (Some(done.result), done.findings);
-    old_leader::report(leader_notes, answer);
+    grants.report(answer);
     Ok(())
 }
 
 /// The result of checking an archive, and where its files can be read.
 type Files = (Restored, Arc<dyn Fs>, PathBuf);
 
-/// Verifies `archive`, and writes its files into the new directory `scratch`.
-fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
+/// Verifies the archive, and writes its files into the new directory `scratch`.
+fn unpack(session: &Session, arguments: &Restore, scratch: &Path) -> Result<Files> {
+    let archive = arguments.archive.as_path();
     let source = if is_piped(archive) {
         backup::Source::Stream(session.open_pipe(archive)?)
     } else {
         backup::Source::File(archive.to_owned())
     };
-    let options = RestoreOptions { dry_run: false, replace_partial: false };
+    let options = RestoreOptions { exact: arguments.exact, ..RestoreOptions::default() };
     let done =
         backup::restore_for_change(&session.fs, source, scratch, options, &mut session.watch());
     let done = done.map_err(|error| failure_of(session, error, archive, scratch))?;
@@ -167,7 +173,7 @@ fn mount(session: &Session, archive: &Path) -> Result<Files> {
     let failed = |error| failure_of(&session, error, archive, &target);
     let (source, options) = (
         backup::Source::File(archive.to_owned()),
-        RestoreOptions { dry_run: true, replace_partial: false },
+        RestoreOptions { dry_run: true, ..RestoreOptions::default() },
     );
     let done =
         backup::restore(fs, source, &target, options, &mut session.watch()).map_err(failed)?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use crate::change::{Changed, Effect, ImportedStore, Kept, Node};
-use crate::gate::Forgone;
+use crate::gate::{Forgone, Replaced};
 use crate::ui::report::overview::LABEL_COLUMNS;
 use crate::ui::report::table::{detail, labelled};
 use crate::ui::report::{Paint, words};
@@ -174,7 +174,21 @@ pub fn lost_words(forgone: &Forgone) -> Vec<String> {
     let unread = forgone.is_uncertain.then(|| unread.to_owned());
     let of_node =
         entries.chain(more).chain(earlier).chain(term).chain(state).chain(keys).chain(unread);
-    of_node.chain(other_files_words(&forgone.other_files)).collect()
+    let replaced = replaced_words(&forgone.replaced);
+    of_node.chain(replaced).chain(other_files_words(&forgone.other_files)).collect()
+}
+
+fn replaced_words(replaced: &Replaced) -> Option<String> {
+    const NAMES_MAX: usize = 20;
+    let files = replaced.files.iter().map(|path| words::path(path));
+    let tables = replaced.tables.iter().map(|name| format!("table {}", words::escaped(name)));
+    let keys = replaced.keys.iter().map(|name| format!("key {name}"));
+    let mut names = Vec::from_iter(files.chain(tables).chain(keys));
+    if names.len() > NAMES_MAX {
+        let more = names.split_off(NAMES_MAX).len();
+        names.push(format!("and {more} more"));
+    }
+    (!names.is_empty()).then(|| format!("the present contents of {}", names.join(", ")))
 }
 
 /// Names every path, because the operator must know what the consent covers.

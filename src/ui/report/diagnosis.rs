@@ -153,7 +153,9 @@ impl<'d> Diagnosis<'d> {
             facts.push("quick check only".to_owned());
         }
         facts.extend(unchecked_compaction(&self.assessment.report));
-        if self.assessment.report.is_state_unchecked {
+        if self.assessment.report.is_uncovered {
+            facts.push("nothing beside the log covers the earlier entries".to_owned());
+        } else if self.assessment.report.is_state_unchecked {
             facts.push(STATE_UNCHECKED.to_owned());
         }
         // For a sole voter, the note about an older copy already points to `-v`.

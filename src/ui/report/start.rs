@@ -34,6 +34,9 @@ pub(crate) struct VerdictWithStart {
     /// Present if the log is that of an application whose state raftlog has not checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     state_unchecked: bool,
+    /// Present if that log is purged, and nothing in it or beside it could replace the earlier entries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    earlier_entries_uncovered: bool,
     /// Present if no record shows whether the entries before the first one were compacted or lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     compaction_unchecked: bool,
@@ -164,6 +167,7 @@ impl VerdictWithStart {
             cause: cause.as_ref().map(|it| it.code),
             voters: voters.as_str(),
             state_unchecked: report.is_state_unchecked,
+            earlier_entries_uncovered: report.is_uncovered,
             compaction_unchecked: !report.unexplained_starts.is_empty(),
             durability: report.durability.map(Durability::as_i8),
             rollback_ready: report.is_rollback_ready,

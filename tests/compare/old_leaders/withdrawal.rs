@@ -10,7 +10,7 @@ use crate::support::case::Case;
 const WITHDRAW: &str = "repair n1 --in-place --withdraw-grants";
 
 /// The records of a group, as its application reads them.
-fn records(case: &Case, node: &str, table: &str) -> BTreeMap<String, Vec<u8>> {
+pub(super) fn records(case: &Case, node: &str, table: &str) -> BTreeMap<String, Vec<u8>> {
     let database = Database::open(case.path(node).join("log.redb")).unwrap();
     let transaction = database.begin_read().unwrap();
     let table = transaction.open_table(TableDefinition::<&str, &[u8]>::new(table)).unwrap();

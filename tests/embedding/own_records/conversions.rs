@@ -28,8 +28,10 @@ fn a_node_converts_and_returns_unchanged_or_is_sent_to_import_from() {
         assert_eq!(plan["exit_code"], code, "{name}");
         case.raftlog(code, conversion);
         assert_eq!(case.report(0, "inspect n")["result"]["rollback"], planned, "{name}");
+        let lets_start = case.json("verify n --before-start")["exit_code"] == 0;
         match adapter(&case).open() {
             Ok(log) => {
+                assert!(lets_start, "{name}");
                 assert_eq!(log.initial_state().unwrap().conf_state.voters, [1, 2, 3], "{name}")
             }
             Err(error) => {
@@ -84,6 +86,8 @@ fn the_adapter_refuses_an_opaque_snapshot_and_rows_that_are_not_its_own() {
         assert!(!printed.contains("start the FastLog build"), "{printed}");
         let error = adapter(&case).open().unwrap_err().to_string();
         assert!(error.contains("`import_from`"), "{error}");
+        case.says("verify n --before-start", 1, &["the adapter will refuse this log"]);
+        case.raftlog(12, "discard n");
         case.raftlog(0, "revert n");
         assert_eq!(Tables::read(&case.path("n/raft.redb")), tables);
     }

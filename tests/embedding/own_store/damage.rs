@@ -9,6 +9,7 @@ use raftlog_raft_rs::Switch as _;
 use super::application::{Application, FIRST, LIBRARIES, Library, Round, block_on};
 use super::stores::CLUSTER_ID;
 use super::{on_fastlog, open_redb};
+use crate::support::case::Case;
 use crate::support::names_in;
 
 /// Changes one byte in each copy of `row`, and returns the intact file.
@@ -104,4 +105,28 @@ fn an_export_does_not_copy_a_damaged_state_machine() {
     let state = dir.path().join("raft.state");
     damage(&state, b"current");
     assert_refused(node.roll_back(), &state);
+}
+
+#[test]
+fn verify_checks_the_store_from_which_an_export_starts() {
+    let case = Case::empty();
+    fs::create_dir(case.path("n")).unwrap();
+    on_fastlog(Library::Openraft, open_redb, case.path("n/raft.redb"));
+    let imported = case.path("n/raft.redb.imported");
+    let findings = |code| case.report(code, "verify n")["findings"].to_string();
+    assert!(!findings(0).contains("imported store"));
+
+    let intact = damage(&imported, b"xxxxxxxx");
+    assert!(findings(3).contains("imported store is damaged"));
+    case.says("backup n b.tar --quiet", 3, &["imported store is damaged"]);
+    case.out("verify n --before-start");
+
+    fs::remove_file(&imported).unwrap();
+    assert!(findings(0).contains("imported store is missing"));
+
+    let other = Application::new(Library::Openraft, open_redb, imported.clone());
+    other.run_on_old_store(&Round { entries: 1..42, ..FIRST });
+    assert!(findings(0).contains("not the one that this node imported"));
+    fs::write(&imported, intact).unwrap();
+    assert!(!findings(0).contains("imported store"));
 }

@@ -170,13 +170,14 @@ impl Manifest {
         self.format == NO_FORMAT
     }
 
-    /// Removes all that the manifest says about a log.
+    /// Removes all that the manifest says about a log. Files may still be incomplete without their journal.
     pub(super) fn make_files_only(&mut self) {
         NO_FORMAT.clone_into(&mut self.format);
         self.evidence.clear();
         self.layout = None;
         self.groups.clear();
-        self.verdict = Verdict::not_judged(NOT_CHECKED);
+        let lack = self.verdict.lack().map(|_| std::mem::take(&mut self.verdict));
+        self.verdict = lack.unwrap_or_else(|| Verdict::not_judged(NOT_CHECKED));
     }
 
     /// Drops the verdict of a release up to 0.8.0 that only a name has caused.

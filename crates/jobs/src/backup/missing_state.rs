@@ -113,6 +113,17 @@ pub(super) fn excluded_fault(
     Some(lack(format!("{effect}: --exclude omits Raft state in {names}"), excluded.first()?))
 }
 
+/// The error for excluded `journals` of SQLite. Without them, a database lacks its latest writes, or is corrupt.
+pub(super) fn excluded_journals_fault(root: &Path, journals: &[PathBuf]) -> Option<Finding> {
+    let names = names_below(root, journals);
+    let found = format!(
+        "{CANNOT_RESTORE}: --exclude omits {names}, in which SQLite has the latest writes to its database"
+    );
+    let step = "Back up again, and exclude either the database too, or neither file";
+    let procedure = Procedure::sentence("back-up-journal", Loss::Nothing, step);
+    Some(lack(found, journals.first()?).with_remedy(Remedy::from(procedure)))
+}
+
 /// Lists `paths` for a message, each relative to `top`.
 fn names_below(top: &Path, paths: &[PathBuf]) -> String {
     let name = |path: &PathBuf| path.strip_prefix(top).unwrap_or(path).display().to_string();

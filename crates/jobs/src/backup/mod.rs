@@ -67,6 +67,7 @@ mod extract;
 mod file_list;
 mod files_only;
 mod foreign;
+mod grants;
 #[doc(hidden)]
 pub mod in_place;
 mod links;
@@ -130,6 +131,8 @@ pub use files_only::{has_files, has_no_readable_log};
 pub use foreign::Foreign;
 #[doc(hidden)]
 pub use foreign::is_zip;
+#[doc(hidden)]
+pub use grants::rehearse_withdrawal;
 #[doc(hidden)]
 pub use manifest::Origin;
 pub use manifest::{
@@ -242,6 +245,9 @@ pub struct RestoreOptions {
     pub dry_run: bool,
     /// Whether to replace the unfinished directory left by an interrupted run.
     pub replace_partial: bool,
+    /// Whether every byte is restored. Otherwise the vote in an openraft log in redb is no longer granted, so that
+    /// the cluster holds an election.
+    pub exact: bool,
 }
 
 /// Verifies an opened store for the manifest, and gives it back. `Break` if the operator stopped the job.
@@ -318,6 +324,10 @@ pub struct RestoreResult {
     pub files: u64,
     /// Total size of these files.
     pub bytes: u64,
+    /// The number of groups of openraft whose vote is no longer granted, so that an election follows. Absent if
+    /// there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grants_withdrawn: Option<u64>,
 }
 
 /// A finished restore or dry run.

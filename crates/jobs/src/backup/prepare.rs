@@ -230,7 +230,7 @@ fn refuse_target_behind_link(
     Ok(())
 }
 
-/// Records in `source` what the exclusions omit: the Raft state if its names are known, and the scope
+/// Records in `source` what the exclusions omit: the journals of SQLite, the Raft state if its names are known, and the scope
 /// of the backup if the node belongs to an application.
 fn record_exclusions(
     request: &Request,
@@ -239,6 +239,11 @@ fn record_exclusions(
     source: &mut LockedSource,
 ) -> Result<(), Error> {
     let Node { real, path, .. } = node;
+    source.add_excluded_journals(&request.selection.excluded_journals(
+        real.as_ref(),
+        path,
+        &source.list,
+    ));
     let Some(description) = &source.description else { return Ok(()) };
     if !description.has_free_names() {
         source.excluded = request.selection.excluded_state(real, path, log_files)?;

@@ -18,6 +18,7 @@ use crate::archive::{
 use crate::backup::check::file_input;
 use crate::backup::codec::Attributes;
 use crate::backup::content::read_parts;
+use crate::backup::grants::{Mode, Unpublished};
 use crate::backup::links::Link;
 use crate::backup::manifest::{DATA_NAME, DirectoryLine, FileLine, Manifest, NotPacked};
 use crate::backup::own_paths::OwnPaths;
@@ -116,14 +117,15 @@ fn restore_as(
         Source::File(path) => path.clone(),
         Source::Stream(_) => PathBuf::from("-"),
     };
-    let job = Job { fs, name, target: checked, outcome };
+    let job = Job { fs, name, target: checked, outcome, is_exact: options.exact };
+    let mut withdrawn = 0;
     let (mut read, manifest) = match archive {
         Source::File(path) => {
             job.target.refuse_overlap(&path)?;
             let mut verified = job.verify(file_input(fs.as_ref(), &path)?, observer)?;
             if !options.dry_run {
                 let partial = job.create_partial()?;
-                job.unpack(&path, &mut verified, partial, None, observer)?;
+                withdrawn = job.unpack(&path, &mut verified, partial, None, observer)?;
             }
             verified
         }
@@ -137,7 +139,7 @@ fn restore_as(
             job.spool(source, &spool, observer)?;
             let input = Input { path: &job.name, ..file_input(fs.as_ref(), &spool)? };
             let mut verified = job.verify(input, observer)?;
-            job.unpack(&spool, &mut verified, partial, Some(&spool), observer)?;
+            withdrawn = job.unpack(&spool, &mut verified, partial, Some(&spool), observer)?;
             verified
         }
     };
@@ -157,6 +159,7 @@ fn restore_as(
         target: target.display().to_string(),
         files: manifest.files.len() as u64,
         bytes: manifest.total_bytes(),
+        grants_withdrawn: Some(withdrawn).filter(|count| *count > 0),
     };
     let mut owner = None;
     let mut missing_grant = None;
@@ -278,6 +281,7 @@ struct Job<'j> {
     name: PathBuf,
     target: Target,
     outcome: Outcome,
+    is_exact: bool,
 }
 
 impl Job<'_> {
@@ -369,7 +373,7 @@ impl Job<'_> {
     }
 
     /// Writes all files into the partial target and renames it. `spool` is the temporary copy of a
-    /// streamed archive, if any.
+    /// streamed archive, if any. Returns the number of grants that it has withdrawn.
     fn unpack(
         &self,
         archive: &Path,
@@ -377,7 +381,7 @@ impl Job<'_> {
         (sealed, default_mode): (Sealed, u32),
         spool: Option<&Path>,
         observer: &mut dyn Observer,
-    ) -> Result<(), Error> {
+    ) -> Result<u64, Error> {
         let (fs, root) = (self.fs.as_ref(), sealed.partial());
         let mut writer = FileWriter {
             fs,
@@ -419,12 +423,20 @@ impl Job<'_> {
         }
         writer.create_placeholders(manifest)?;
         read.findings.merge(writer.create_links(&read.links)?);
+        let mut withdrawn = Vec::new();
+        if !self.is_exact {
+            let files = Unpublished { fs: self.fs, root: &root, manifest };
+            withdrawn = match files.withdraw_grants(Mode::Rewrite, observer) {
+                Err(StoreError::Stopped) => return Err(Error::Cancelled),
+                groups => groups?,
+            };
+        }
         if self.outcome == Outcome::Node {
             writer.keep_layout(manifest)?;
         }
         writer.finish_directories(manifest, default_mode)?;
         sealed.publish()?;
-        Ok(())
+        Ok(withdrawn.len() as u64)
     }
 }
 

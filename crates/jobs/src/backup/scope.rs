@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, Manifest};
-use crate::backup::state::{has_no_snapshot_of_start, has_removed_entries};
+use crate::backup::state::has_removed_entries;
 use crate::backup::{begins_as_backup, is_named_as_tar};
 use crate::model::{Code, Finding, Severity};
 use crate::store::fastlog::ANCHOR_FILE;
@@ -16,15 +16,11 @@ use crate::store::journal::resolved;
 use crate::store::node_files::may_hold_state;
 use crate::store::servers::may_be_application;
 use crate::store::{Format, OpenStore, Owner, Store};
+use crate::uncovered::{Surroundings, needs_state_beside};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log may lie in a directory with any number of other files.
 const NAMED_MAX: usize = 20;
-/// The endings of configuration files, keys, locks and notes. They do not make the backup of a log complete.
-const SETTINGS: [&str; 14] = [
-    "toml", "yaml", "yml", "conf", "cfg", "ini", "env", "pem", "crt", "key", "pid", "lock", "txt",
-    "md",
-];
 
 /// What a backup has of an application's node.
 #[derive(
@@ -45,10 +41,11 @@ pub struct Scope {
 
 impl Scope {
     /// For a backup of `source` with this `log`, which packs the files in `list`, and omits the `excluded`
-    /// paths. `fs` shows them all. `None` for a server.
+    /// paths. Those files are below `root`, and `fs` shows them all. `None` for a server.
     pub(super) fn of(
         fs: &dyn Fs,
         source: &Path,
+        root: &Path,
         log: &OpenStore,
         list: &FileList,
         excluded: Vec<PathBuf>,
@@ -76,21 +73,12 @@ impl Scope {
         if !has_log {
             left_out.insert(0, found.store.clone());
         }
-        let is_of_log = |path: &Path| {
-            let own_files = log.store.files();
-            if is_whole_node {
-                own_files.iter().any(|file| file.path.file_name() == path.file_name())
-            } else {
-                resolved(fs, path).starts_with(&real_log)
-            }
-        };
-        let is_empty = |path: &Path| fs.metadata(path).is_ok_and(|found| found.size_bytes == 0);
-        let may_be_state = |path: &Path| {
-            !is_of_log(path) && !is_setting(path) && !is_empty(path) && may_hold_state(fs, path)
-        };
-        let has_other_files = list.files.iter().any(|file| may_be_state(&file.path));
+        let surroundings = Surroundings::of(fs, log.into());
+        let has_other_files =
+            list.files.iter().any(|file| surroundings.could_be_state(root, &file.path));
         // The log's own file may be all that the node has.
-        let has_all_tables = !log.store.other_contents().is_empty() && left_out.is_empty();
+        let has_rows = log.store.other_contents().iter().any(|(_, rows)| *rows > 0);
+        let has_all_tables = has_rows && left_out.is_empty();
         let name = |path: &PathBuf| path.strip_prefix(top).unwrap_or(path).display().to_string();
         Some(Scope {
             log_only: has_log && !has_other_files && !has_all_tables,
@@ -109,14 +97,19 @@ impl Scope {
     }
 
     /// The finding for a `log` from which the application cannot rebuild what was left out. It is a warning if
-    /// the backup leaves out files, and has no place that could hold the state. Otherwise it is a note.
+    /// the backup has nothing that could be the state. Otherwise it is a note.
     pub(super) fn finding_about_state(&self, log: &dyn Store) -> Option<Finding> {
-        let may_have_state = !self.log_only || !log.other_contents().is_empty();
-        if !may_have_state && !self.left_out.is_empty() && has_no_snapshot_of_start(log) {
-            let found = "the log is purged of its oldest entries, and this backup leaves out the \
-                files beside it, so the node cannot start from this backup. It needs a backup of \
-                the whole data directory. Add --alone only if the application's state is backed up \
-                separately";
+        if self.log_only && needs_state_beside(log) {
+            let what = if self.left_out.is_empty() {
+                "has nothing that could be the application's state"
+            } else {
+                "leaves out the files beside it"
+            };
+            let found = format!(
+                "the log is purged of its oldest entries, and this backup {what}, so the node cannot \
+                 start from this backup. Back up a directory that has the state too. Add --alone only \
+                 if the state is backed up separately"
+            );
             return Some(
                 Finding::note(Code::GAP_AFTER_SNAPSHOT, found).as_severity(Severity::Warning),
             );
@@ -139,10 +132,6 @@ impl Manifest {
         let anchor = format!("{DATA_NAME}/{ANCHOR_FILE}");
         self.directories.is_empty() || self.files.iter().any(|file| file.path == anchor)
     }
-}
-
-fn is_setting(path: &Path) -> bool {
-    path.extension().is_some_and(|ending| SETTINGS.iter().any(|known| ending == *known))
 }
 
 /// Whether `path` may hold state of the application. Operators also keep their backups beside the log.

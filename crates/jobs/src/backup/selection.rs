@@ -12,13 +12,16 @@ use std::time::Duration;
 
 use crate::backup::file_list::FileList;
 use crate::backup::files_only::{files_below, refuse_in_use};
+use crate::backup::state::holds_data;
 use crate::backup::state::{hidden_state, vote_files};
 use crate::backup::{Error, io_error};
 use crate::event::Observer;
 use crate::live;
 use crate::model::Findings;
-use crate::store::StoreError;
+use crate::store::journal::resolved;
 use crate::store::node_files::unrelated;
+use crate::store::open::app_files::{SQLITE_JOURNALS, is_sqlite};
+use crate::store::{StoreError, with_suffix};
 use crate::vfs::view::{Shown, View};
 use crate::vfs::{Clock, FileKind, Fs, Metadata};
 use copier::Copier;
@@ -74,8 +77,7 @@ impl Selection {
         }
         let mut view = View::new(Arc::clone(fs));
         let root = view.add_root(path).map_err(io_error("resolve", path))?;
-        let typed: PathBuf = path.components().collect();
-        let spellings = ["".into(), ".".into(), "/".into(), typed, root.clone()];
+        let spellings = spellings_of(path, &root);
         let exclude = self.exclude.clone();
         view.hide(move |path| {
             let above = path.strip_prefix(&root).into_iter().flat_map(Path::ancestors);
@@ -115,6 +117,36 @@ impl Selection {
         let all =
             packed.directories.iter().flat_map(|dir| real.list(&dir.path).unwrap_or_default());
         Ok(all.filter(|name| kept.symlink_metadata(name).is_err()).collect())
+    }
+
+    /// The journals that the exclusions take from the SQLite databases among the `packed` files of the source at
+    /// `path`. `real` also shows the excluded files.
+    pub(super) fn excluded_journals(
+        &self,
+        real: &dyn Fs,
+        path: &Path,
+        packed: &FileList,
+    ) -> Vec<PathBuf> {
+        let root = resolved(real, path);
+        let spellings = spellings_of(path, &root);
+        let mut journals = Vec::new();
+        for (file, ending) in
+            packed.files.iter().flat_map(|it| SQLITE_JOURNALS.map(|end| (it, end)))
+        {
+            let journal = with_suffix(&file.path, ending);
+            let Ok(below) = journal.strip_prefix(path).or_else(|_| journal.strip_prefix(&root))
+            else {
+                continue;
+            };
+            // A running program creates and empties its journal all the time.
+            if self.exclude.iter().any(|exclusion| exclusion.covers(below, &spellings))
+                && (self.live.is_some() || holds_data(real, &journal))
+                && is_sqlite(real, &file.path)
+            {
+                journals.push(journal);
+            }
+        }
+        journals
     }
 
     /// Selects a directory whose log raftlog cannot read. Any file may be a part of that log, so no
@@ -165,6 +197,11 @@ impl Selection {
         let copier = Copier::new(kept.as_ref(), path, log, self.scratch.as_deref(), copying, view);
         copier.copy_all(unrelated, observer)
     }
+}
+
+/// How a pattern may begin if it names a path in the source `path`, whose real path is `root`.
+fn spellings_of(path: &Path, root: &Path) -> [PathBuf; 5] {
+    ["".into(), ".".into(), "/".into(), path.components().collect(), root.to_owned()]
 }
 
 /// Refuses a selection that hides a file of the log, or a file with the term and the vote.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use crate::backup::file_list::FileList;
 use crate::backup::files_only::refuse_locked;
 use crate::backup::manifest::Verdict;
-use crate::backup::missing_state::excluded_fault;
+use crate::backup::missing_state::{excluded_fault, excluded_journals_fault};
 use crate::backup::special_files::{OnDisk, SpecialFiles};
 use crate::backup::state::is_trimmed;
 use crate::backup::{Error, Scope, io_error};
@@ -250,10 +250,18 @@ impl LockedSource {
         }
     }
 
+    /// Records that these `journals` are excluded, although their databases are packed.
+    pub fn add_excluded_journals(&mut self, journals: &[PathBuf]) {
+        let Some(mut fault) = excluded_journals_fault(&self.root, journals) else { return };
+        fault.tell(self.wording);
+        self.findings.push(fault.clone().as_severity(Severity::Warning));
+        self.left_out.get_or_insert(fault);
+    }
+
     /// Records what is packed of an application's node. `real` also shows the `excluded` paths.
     pub fn add_scope(&mut self, real: &dyn Fs, excluded: Vec<PathBuf>) {
         let Some(Ok(log)) = self.stores.first() else { return };
-        self.scope = Scope::of(real, &self.path, log, &self.list, excluded);
+        self.scope = Scope::of(real, &self.path, &self.root, log, &self.list, excluded);
         if self.left_out.is_none() && !self.is_alone && is_trimmed(log.store.as_ref()) {
             let store = log.store.as_ref();
             self.purged_note =

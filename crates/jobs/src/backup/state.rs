@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::model::{GroupId, LogIndex};
 use crate::store::node_files::{NodeFiles, VOTE, state_names};
 use crate::store::{Recognised, Store};
+use crate::uncovered;
 use crate::vfs::{FileKind, Fs};
 
 /// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft
@@ -34,22 +35,8 @@ pub(super) fn has_removed_entries(store: &dyn Store) -> bool {
     groups.iter().any(|group| first_index(store, group).is_some_and(|first| first > LogIndex(1)))
 }
 
-/// Whether a group has removed entries, and stores no snapshot in their place.
-pub(super) fn has_no_snapshot_of_start(store: &dyn Store) -> bool {
-    let lacks_start = |group: &GroupId| {
-        first_index(store, group).is_some_and(|first| first > LogIndex(1))
-            && store.state(group).is_ok_and(|state| state.snapshot.is_none())
-    };
-    store.groups().unwrap_or_default().iter().any(lacks_start)
-}
-
-/// The index at which the log of `group` begins, or at which an empty log continues, if it is known.
 fn first_index(store: &dyn Store, group: &GroupId) -> Option<LogIndex> {
-    let state = store.state(group).ok()?;
-    match state.bounds {
-        Some(bounds) => Some(bounds.first()),
-        None => state.covered_id()?.index.next(),
-    }
+    uncovered::first_index(&store.state(group).ok()?)
 }
 
 /// The directories at or below `root` that lie on the way to the files of the `log`.

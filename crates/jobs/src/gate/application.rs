@@ -2,7 +2,8 @@
 //!
 //! - A key such as `node_id` with another value shows that the new files are another node's.
 //! - All other rows are lost if the new files are a FastLog without any store for them.
-//! - If both logs end at the same entries, no entry explains a difference between the other rows. The
+//! - A restore needs consent to every row that it replaces (`replaced`).
+//! - Otherwise, if both logs end at the same entries, no entry explains a difference between the other rows. The
 //!   application has written those rows itself, or has applied more, and they count as lost.
 //! - In a log with own records, the keys are such rows. If the vote is unknown, they must all be equal.
 
@@ -28,7 +29,7 @@ pub(super) struct Version<'v> {
 }
 
 impl<'v> Version<'v> {
-    fn own_rows(self) -> OwnRows<'v> {
+    pub fn own_rows(self) -> OwnRows<'v> {
         let fs = self.fs.as_ref();
         let file = if self.log.format() == Format::Redb {
             Some(self.log.store().to_owned())
@@ -68,6 +69,7 @@ impl<'v> Version<'v> {
 pub(super) fn add_losses(
     before: Version<'_>,
     after: Version<'_>,
+    is_restore: bool,
     forgone: &mut Forgone,
     observer: &mut dyn Observer,
 ) -> Result<(), StoreError> {
@@ -91,10 +93,15 @@ pub(super) fn add_losses(
             let differ = with_progress(before.fs.as_ref(), path, observer, compare)?;
             forgone.is_uncertain |= differ && is_vote_unknown;
             forgone.keys |= differ;
+        } else if is_restore {
+            forgone.replaced.add_rows(before, after, observer)?;
         }
         return Ok(());
     }
     forgone.state |= before.has_other_rows() && after.is_only_log();
+    if is_restore {
+        return forgone.replaced.add_rows(before, after, observer);
+    }
     // The same consent covers entries and rows, so the rows are read only if it is not needed yet.
     if !forgone.losses().entries
         && have_same_ends(before.log, after.log)

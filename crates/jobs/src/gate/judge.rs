@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::application::{self, Version};
-use super::{Error, Forgone, Gate, Judged, position, procedures, removals, start};
+use super::{Error, Forgone, Gate, Judged, Replaced, position, procedures, removals, start};
 use crate::change::{Change, Lineage, Node, Preview};
 use crate::event::Observer;
 use crate::migrate::layout_file::confirmed_in;
@@ -99,12 +99,13 @@ impl Gate<'_> {
             .furthest()
             .is_some_and(|log| state_with_own_records(log.opened.store.as_ref()).is_some());
         judged.forgone = self.by_contents(node, change, &before, &after, observer)?;
+        judged.forgone.replaced = Replaced::of_files(self.fs.as_ref(), change, &before);
         if let Some(log) = before.furthest()
             && let Some(new_log) = after.furthest()
         {
             let old = Version { fs: self.fs, log };
             let new = Version { fs: &preview.fs, log: new_log };
-            application::add_losses(old, new, &mut judged.forgone, observer)?;
+            application::add_losses(old, new, change.is_backup(), &mut judged.forgone, observer)?;
         }
         let is_node_intact = !judged.forgone.is_node_damaged;
         // The backup has errors that the node lacks. They may be real, and the node's files may be better.

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::overlap::Overlap;
-use super::{Gate, identity};
+use super::{Gate, Replaced, identity};
 use crate::change::{Change, Lineage, Node};
 use crate::event::Observer;
 use crate::model::change::Losses;
@@ -48,6 +48,8 @@ pub struct Forgone {
     pub state: bool,
     /// Whether a log with own records and the new files differ in a row that is no entry.
     pub keys: bool,
+    /// What a restore gives other contents, apart from the log.
+    pub replaced: Replaced,
     /// Whether the loss of further entries or of a later vote cannot be ruled out.
     pub is_uncertain: bool,
     /// Whether the node has an error now.
@@ -71,6 +73,7 @@ impl Forgone {
         losses.identity = self.stranger.is_some();
         losses.other_files = !self.other_files.is_empty();
         losses.entries = self.is_uncertain || self.state || self.keys || !self.entries.is_empty();
+        losses.contents = !losses.entries && !self.replaced.is_empty();
         losses.vote = self.is_uncertain || self.term.is_some();
         losses
     }

@@ -7,7 +7,7 @@
 //!
 //! # What the gate refuses
 //!
-//! `Gate::execute` applies these rules in this order. The operator can override only the last.
+//! `Gate::execute` applies these rules in this order. The operator can override only the last two.
 //!
 //! 1. The node must have no unfinished change, and must not be a copy inside the named directory.
 //! 2. If the goal is `Starts`, the server must be able to read the format of the new log
@@ -15,8 +15,11 @@
 //! 3. The server must be able to start on the preview (`NoStart`). The goal `Any` skips this rule, and
 //!    `NoNewError` tolerates the kinds of error that already keep the node from starting. `start` lists
 //!    all exceptions.
-//! 4. The operator must have allowed every loss (`Consent`), whether the change declares it or the gate
-//!    finds it. Each of the four losses is allowed separately:
+//! 4. A conversion or a rollback needs the consent `other_files` to change a path behind a link that leaves
+//!    the node (`Outside`).
+//! 5. The operator must have allowed every loss (`Consent`), whether the change declares it or the gate
+//!    finds it. Each loss is allowed separately:
+//!    - `contents`: a restore gives another file or row other contents (`replaced`).
 //!    - `entries` and `vote`: the node has entries, writes in its state file, a term or a vote that the
 //!      preview lacks. If that cannot be ruled out, both count as lost. How much is compared depends on
 //!      where the new files come from (`loss`), and on whether an application has other rows in redb
@@ -40,7 +43,7 @@
 //! The executor keeps the files that a change replaces. These are the *old files* of that change.
 //!
 //! - `undo` restores them. If the server has run since, or the old files have changed, the revert is a
-//!   change of its own, whose losses must be allowed as in rule 4.
+//!   change of its own, whose losses must be allowed as in rule 5.
 //! - `deletion` refuses to delete them while the node may need them. It has its own list of rules, and
 //!   uses `continuation` and `removals`.
 //!
@@ -58,6 +61,7 @@ mod overlap;
 mod position;
 pub(crate) mod procedures;
 mod removals;
+mod replaced;
 mod start;
 mod undo;
 
@@ -76,6 +80,7 @@ use crate::vfs::{Clock, Fs};
 
 pub use loss::Forgone;
 pub use position::has_advanced;
+pub use replaced::Replaced;
 pub(crate) use start::refuse_format;
 
 /// The gate of one node.
@@ -145,6 +150,12 @@ pub enum Error {
     NoStart { server: Option<&'static str>, why: String, cause: Option<Box<Finding>> },
     #[error("the change would lose {}", .0.change.losses.names().join(" and "))]
     Consent(Box<Judged>),
+    #[error(
+        "a symbolic link leads out of the directory, to {}. If this directory is a copy, the change would \
+         destroy the original",
+        .0.join(", ")
+    )]
+    Outside(Vec<String>),
     #[error("the node has errors, so it may still need its old files")]
     Damaged,
     #[error(
@@ -177,6 +188,8 @@ pub enum Error {
          log, so the old files may have their only copy"
     )]
     UnsavedWrites(u64),
+    #[error("{} has persistent savepoints of redb that no file of the node has", .0.display())]
+    OnlySavepoints(PathBuf),
 }
 
 /// Ends a message about these `groups`, if they have names.
@@ -243,6 +256,10 @@ impl Gate<'_> {
         // The operator has already given up the markers that show how far these groups have come.
         allowed.entries |=
             judged.forgone.has_only_entries_of(&judged.change.groups_that_lose_position);
+        let shared = lease.node().shared_paths_of(&judged.change);
+        if !shared.is_empty() && !allowed.other_files {
+            return Err(Error::Outside(shared));
+        }
         if judged.change.losses.beyond(allowed) != Losses::NONE {
             let planned = lease.node().name_linked_paths(Changed::planned(&judged.change));
             judged.forgone.behind_links = planned.behind_links;

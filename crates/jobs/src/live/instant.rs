@@ -22,6 +22,7 @@ use crate::model::IoError;
 use crate::store::StoreError;
 use crate::store::fastlog::FastLogStore;
 use crate::store::node_files::NodeFiles;
+use crate::store::open::app_files::is_sqlite_journal;
 use crate::store::open::live::{FileCopy, Habits};
 use crate::vfs::os::Pause;
 use crate::vfs::view::{Shown, View};
@@ -194,7 +195,8 @@ impl<'c> Catcher<'c> {
     }
 
     pub fn too_busy(&self) -> Error {
-        let is_known = self.copies.get(&self.busy).is_none_or(FileCopy::is_known);
+        let is_known = self.copies.get(&self.busy).is_none_or(FileCopy::is_known)
+            || is_sqlite_journal(self.fs.as_ref(), &self.busy);
         Error::Busy { path: self.busy.clone(), is_known, is_server_seen: self.server.is_some() }
     }
 

@@ -101,7 +101,7 @@ pub enum Error {
     Busy {
         /// The file.
         path: PathBuf,
-        /// Whether it is a log or a database that raftlog knows.
+        /// Whether it is a log or a database that raftlog knows, or the journal of a database.
         is_known: bool,
         /// Whether the process that writes was found.
         is_server_seen: bool,

@@ -11,7 +11,7 @@ use std::path::Path;
 
 use crate::event::Observer;
 use crate::model::{Candidate, Code, Finding, GroupId, LogState, Severity, StableMap, Term};
-use crate::node::{Log, Membership, NodeState};
+use crate::node::{Evidence, Log, Membership, NodeState};
 use crate::store::embedded::{EntryForm, Marks, RustLibrary, uncommitted_end};
 use crate::store::{Input, Level, StoreError};
 
@@ -174,6 +174,19 @@ impl NodeState {
         }
         OldLeader::in_vote(self.log(group)?)
     }
+
+    /// Whether the node's recorded id shows that the vote in its `log` names another member.
+    pub(crate) fn was_follower(&self, log: &Log) -> bool {
+        let recorded = self.identity.as_ref().filter(|own| own.evidence == Evidence::Files);
+        let id = recorded.map(|own| own.id.as_str());
+        // With several groups, each replica may have an id of its own.
+        let is_member = log
+            .memberships()
+            .iter()
+            .flat_map(|members| &members.servers)
+            .any(|server| Some(server.id.as_str()) == id);
+        is_member && OldLeader::in_vote(log).and_then(|leader| leader.is(id)) == Some(false)
+    }
 }
 
 /// For a restored node: a note for each group in which it may resume as the leader of other nodes.
@@ -188,7 +201,8 @@ pub fn notes_on_old_leader(
     let mut notes = Vec::new();
     for log in &node.logs {
         let Some(leader) = node.resumes_as(&log.group) else { continue };
-        if log.membership.as_ref().is_some_and(|members| members.servers.len() == 1) {
+        let is_alone = log.membership.as_ref().is_some_and(|members| members.servers.len() == 1);
+        if is_alone || node.was_follower(log) {
             continue;
         }
         let found = format!(

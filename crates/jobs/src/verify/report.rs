@@ -32,6 +32,9 @@ pub struct Report {
     pub start: Option<Start>,
     /// Whether the log is that of an application whose state raftlog has not checked.
     pub is_state_unchecked: bool,
+    /// Whether that log is purged, and nothing in it or beside it could replace the earlier entries. The state
+    /// may be in another directory.
+    pub is_uncovered: bool,
     /// The first index of each log of an application whose earlier entries may be compacted or lost.
     #[doc(hidden)]
     pub unexplained_starts: Vec<crate::model::LogIndex>,

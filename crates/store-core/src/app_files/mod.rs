@@ -36,8 +36,9 @@ pub use old_state::{OldState, Resemblance, group_pattern_in, schema_of_source};
 pub use own_rows::OwnRows;
 pub use pages::check_redb_pages;
 pub use state::{
-    SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state, is_damaged_redb, is_sqlite,
-    kind_of_store, lacks_log, purged_up_to, states_of, why_outdated,
+    SQLITE_JOURNALS, SQLITE_MAGIC, StateCheck, StateFault, StateStore, continues_state,
+    database_of_journal, is_damaged_redb, is_sqlite, is_sqlite_journal, kind_of_store, lacks_log,
+    purged_up_to, states_of, why_outdated,
 };
 pub use succession::{
     Succession, continues_history, has_gained_entries, has_lost_records, has_moved_on,

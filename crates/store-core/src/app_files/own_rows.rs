@@ -2,16 +2,19 @@
 //! conversion has split off. Both forms of one node give the same answers.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
+
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::old_state::if_readable;
 use super::state::{compare_applied, states_of};
 use crate::api::{Format, Store, StoreError};
 use crate::formats::redb::described::own_records::{state_with_own_records, table_digests};
 use crate::formats::redb::other_tables::{
-    Progress, RedbFile, Split, add_ids_of_file, add_ids_of_state, lacks_split_tables,
+    Progress, RedbFile, Split, add_ids_of_file, add_ids_of_state, application_keys,
+    lacks_split_tables,
 };
 use raftlog_vfs::Fs;
 
@@ -65,6 +68,52 @@ impl OwnRows<'_> {
         let Some(own) = self.digests(progress)? else { return Ok(false) };
         let Some(others) = other.digests(progress)? else { return Ok(false) };
         Ok(own.iter().any(|(table, digest)| others.get(table) != Some(digest)))
+    }
+
+    /// The tables with a row that `other` lacks, or has with another value. `None` if either file is missing or
+    /// damaged.
+    ///
+    /// # Errors
+    /// `Io`, and `Stopped` if `progress` breaks.
+    pub fn tables_replaced_by(
+        &self,
+        other: &OwnRows<'_>,
+        progress: &mut Progress<'_>,
+    ) -> Result<Option<Vec<String>>, StoreError> {
+        if self.log.format() == Format::Redb && self.log.other_contents().is_empty() {
+            return Ok(None);
+        }
+        let Some((file, other_file)) = self.open()?.zip(other.open()?) else { return Ok(None) };
+        let Some(own) = self.digests(progress)? else { return Ok(None) };
+        let Some(others) = other.digests(progress)? else { return Ok(None) };
+        let mut tables = Vec::new();
+        for (table, digest) in own {
+            if others.get(&table) != Some(&digest) && !has_all_rows(&other_file, &file, &table)? {
+                tables.push(table);
+            }
+        }
+        Ok(Some(tables))
+    }
+
+    /// The application's keys in this log that `other` lacks, or has with another value.
+    pub fn keys_replaced_by(&self, other: &OwnRows<'_>) -> Vec<String> {
+        // A conversion may have moved a key to that file, where it is a row of its table.
+        let may_have_moved = other.log.format() == Format::FastLog && other.file.is_some();
+        let mut names = BTreeSet::new();
+        for (group, state) in states_of(self.log) {
+            let new = other.log.state(&group).unwrap_or_default();
+            for key in application_keys(&state) {
+                let value = state.stable.get(key).map(|value| &value.bytes);
+                let is_replaced = match new.stable.get(key) {
+                    Some(new) => Some(&new.bytes) != value,
+                    None => !may_have_moved,
+                };
+                if is_replaced {
+                    names.insert(key.escape_ascii().to_string());
+                }
+            }
+        }
+        Vec::from_iter(names)
     }
 
     /// Whether either log has the application's own records, whose keys are rows like any other.
@@ -133,4 +182,23 @@ impl OwnRows<'_> {
         };
         if_readable(split.and_then(|split| split.digests(progress)))
     }
+}
+
+/// Whether `whole` has every row that `part` has in the table `name`. Both visit them in the order of their keys.
+fn has_all_rows(whole: &RedbFile, part: &RedbFile, name: &str) -> Result<bool, StoreError> {
+    let Some((all, own)) = whole.table(name).zip(part.table(name)) else { return Ok(false) };
+    if own.definition.is_multimap || own.definition.rows >= all.definition.rows {
+        return Ok(false);
+    }
+    let digest = |key: &[u8], value: &[u8]| xxh3_64_with_seed(value, xxh3_64(key));
+    let mut wanted = VecDeque::new();
+    part.rows(own, &mut |key, value| {
+        wanted.push_back(digest(key, value));
+        Ok(())
+    })?;
+    whole.rows(all, &mut |key, value| {
+        wanted.pop_front_if(|next| *next == digest(key, value));
+        Ok(())
+    })?;
+    Ok(wanted.is_empty())
 }

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use crate::api::{Level, RedbSchema, Store, StoreError};
@@ -27,6 +28,21 @@ pub const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 /// Whether `path` is a file that begins as a database of SQLite does.
 pub fn is_sqlite(fs: &dyn Fs, path: &Path) -> bool {
     has_bytes_at(fs, path, 0, SQLITE_MAGIC).unwrap_or(false)
+}
+
+/// What SQLite appends to the name of a database, for the files that have its latest writes.
+pub const SQLITE_JOURNALS: [&str; 2] = ["-wal", "-journal"];
+
+/// The database to which `path` belongs, if it has the name of a journal of SQLite, or of that journal's index.
+pub fn database_of_journal(path: &Path) -> Option<PathBuf> {
+    let name = path.file_name()?.to_str()?;
+    let mut endings = SQLITE_JOURNALS.into_iter().chain(["-shm"]);
+    endings.find_map(|ending| name.strip_suffix(ending)).map(|name| path.with_file_name(name))
+}
+
+/// Whether `path` is a journal of the SQLite database beside it.
+pub fn is_sqlite_journal(fs: &dyn Fs, path: &Path) -> bool {
+    database_of_journal(path).is_some_and(|database| is_sqlite(fs, &database))
 }
 
 /// What is known of the store.
@@ -94,7 +110,7 @@ pub fn kind_of_store(fs: &dyn Fs, path: &Path) -> Option<StoreKind> {
 
 /// Whether `path` is anything but an intact redb file.
 pub fn is_damaged_redb(fs: &dyn Fs, path: &Path) -> bool {
-    check_redb_pages(fs, path).is_err()
+    check_redb_pages(fs, path, &mut |_| ControlFlow::Continue(())).is_err()
 }
 
 impl StateStore {

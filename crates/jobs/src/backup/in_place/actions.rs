@@ -7,17 +7,17 @@ use std::path::{Path, PathBuf};
 use crate::archive::BLOCK_BYTES;
 use crate::backup::file_list::is_database;
 use crate::backup::in_place::Unpacked;
-use crate::backup::in_place::later_files::JOURNALS;
 use crate::backup::in_place::place::Place;
 use crate::backup::links::target_inside;
+use crate::backup::state::holds_data;
 use crate::change::{Node, OriginalFiles, replace_with_placeholder};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::set_len;
 use crate::model::change::Action;
 use crate::model::{Code, Finding, Findings, IoError, Severity};
 use crate::store::fastlog::ANCHOR_FILE;
-use crate::store::node_files::{Role, is_reserved, is_text_log};
-use crate::store::open::app_files::is_sqlite;
+use crate::store::node_files::{Role, is_reserved, is_text_log, may_hold_state};
+use crate::store::open::app_files::is_sqlite_journal;
 use crate::store::target::{Ownership, wal_placeholder};
 use crate::store::{Format, StoreError, place_of};
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
@@ -34,6 +34,8 @@ pub(super) struct Actions {
     pub other_files: BTreeSet<PathBuf>,
     /// Whether a file is replaced that is not known to be Raft state.
     pub replaces_other_file: bool,
+    /// See [`Change::replaced_files`](crate::change::Change::replaced_files).
+    pub replaced_files: Vec<PathBuf>,
     /// The topmost paths of the node that the backup lacks, and that no action concerns.
     pub unmatched: Vec<PathBuf>,
     /// The real paths to which the restore has followed a link.
@@ -168,6 +170,7 @@ impl Walk<'_> {
                     || (is_state && !is_unrelated())
                     || self.is_journal_of_database_in(new, &other)
                 {
+                    self.record_replaced(&other, is_state);
                     self.set_aside(other);
                 } else {
                     self.actions.unmatched.push(other);
@@ -185,9 +188,7 @@ impl Walk<'_> {
     /// Whether `file` is a journal of a database in the backup's directory `dir`. SQLite would apply it to the
     /// restored database, and so corrupt that.
     fn is_journal_of_database_in(&self, dir: &Path, file: &Path) -> bool {
-        let name = file.file_name().unwrap_or_default().to_string_lossy();
-        let mut databases = JOURNALS.iter().filter_map(|ending| name.strip_suffix(ending));
-        databases.any(|database| is_sqlite(self.backup, &dir.join(database)))
+        is_sqlite_journal(self.backup, &dir.join(file.file_name().unwrap_or_default()))
     }
 
     /// Whether the backup's `new` belongs behind `link`. That includes the state machine of an application,
@@ -212,7 +213,19 @@ impl Walk<'_> {
         }
         self.actions.replaces_state |= is_state && is_taken;
         self.actions.replaces_other_file |= !is_state && is_taken && !is_text_log(self.fs, at);
+        if is_taken {
+            self.record_replaced(at, is_state);
+        }
         self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
+    }
+
+    /// Records that the node loses the contents of `path`. The gate compares logs, and a server's Raft state.
+    fn record_replaced(&mut self, path: &Path, is_state: bool) {
+        let is_of_application = matches!(self.place.files.role(path), Role::State | Role::Snapshot);
+        let is_compared = is_state && (self.place.has_server || !is_of_application);
+        if !is_compared && holds_data(self.fs, path) && may_hold_state(self.fs, path) {
+            self.actions.replaced_files.push(path.to_owned());
+        }
     }
 
     /// An adapter detects a restore by its new anchor file, whose contents may not have changed since a live

@@ -14,11 +14,9 @@ use crate::model::{Code, Finding};
 use crate::node::logs::ReadLog;
 use crate::store::journal::resolved;
 use crate::store::node_files::may_be_written_since;
+use crate::store::open::app_files::database_of_journal;
 use crate::store::place_of;
 use crate::vfs::Fs;
-
-/// What SQLite appends to the name of a database.
-pub(super) const JOURNALS: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// Whether the node with the log `own` may have run since its `backup` was made.
 pub(super) fn may_have_run(node: &Node, own: Option<&ReadLog>, backup: &ReadLog) -> bool {
@@ -47,11 +45,14 @@ pub(super) fn exclusion_test(place: &Place, backup: &Unpacked<'_>) -> impl Fn(&P
     let source = Path::new(backup.provenance.path.as_ref().unwrap_or(&backup.manifest.source));
     move |path: &Path| {
         let Ok(below) = path.strip_prefix(&place.root) else { return false };
-        let name = below.to_string_lossy();
         // A database that stays needs its journal.
-        let database = JOURNALS.iter().find_map(|ending| name.strip_suffix(ending)).map(Path::new);
+        let database = database_of_journal(below);
         let has_excluded = |exclusion: &Exclusion| {
-            database.into_iter().chain([below]).any(|path| exclusion.has_excluded(path, source))
+            database
+                .as_deref()
+                .into_iter()
+                .chain([below])
+                .any(|path| exclusion.has_excluded(path, source))
         };
         exclusions.iter().any(has_excluded)
     }

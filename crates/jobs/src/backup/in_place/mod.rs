@@ -156,6 +156,7 @@ impl Unpacked<'_> {
     ) -> Result<Change, Error> {
         let mut change = Change::of(actions.list);
         change.replaces_other_file = actions.replaces_other_file;
+        change.replaced_files = actions.replaced_files;
         change.ownership = actions.ownership;
         let restored_node = RestoredNode {
             fs,

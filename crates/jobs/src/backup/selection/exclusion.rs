@@ -35,18 +35,23 @@ impl Exclusion {
         self.pattern.as_str()
     }
 
+    /// As [`Exclusion::covers`], for a path that exists.
+    pub(super) fn matches(&self, below: &Path, spellings: &[PathBuf]) -> bool {
+        let is_match = self.covers(below, spellings);
+        self.has_matched.fetch_or(is_match, Ordering::Relaxed);
+        is_match
+    }
+
     /// Whether the pattern matches the path `below` the source. A pattern may also begin with the path
     /// of the source, in any of its `spellings`.
-    pub(super) fn matches(&self, below: &Path, spellings: &[PathBuf]) -> bool {
+    pub(super) fn covers(&self, below: &Path, spellings: &[PathBuf]) -> bool {
         let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
         let matches = |path: &Path| self.pattern.matches_with(&path.to_string_lossy(), options);
-        let is_match = if self.pattern.as_str().contains('/') {
+        if self.pattern.as_str().contains('/') {
             spellings.iter().any(|source| matches(&source.join(below)))
         } else {
             below.file_name().is_some_and(|name| matches(name.as_ref()))
-        };
-        self.has_matched.fetch_or(is_match, Ordering::Relaxed);
-        is_match
+        }
     }
 
     /// Whether the pattern has excluded the path `below` from a backup of the absolute path `source`.

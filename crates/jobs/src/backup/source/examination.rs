@@ -10,10 +10,10 @@ use crate::backup::{Error, Examiner};
 use crate::event::{Observer, Unobserved};
 use crate::model::{GroupId, IndexRange, Severity, Term};
 use crate::node::{Identity, NodeState};
-use crate::state_store;
 use crate::store::redb::has_known_terms;
 use crate::store::{Level, Store, StoreError};
 use crate::vfs::Fs;
+use crate::{imported_store, state_store};
 
 impl LockedSource {
     /// Verifies all stores and combines their verdicts. File paths in the result are relative to
@@ -90,7 +90,7 @@ impl LockedSource {
         verdicts
     }
 
-    /// Checks the state machine beside each log, and records in the scope whether it was checked.
+    /// Checks the state machine and the imported store beside each log, and records in the scope whether that state was checked.
     /// Returns one verdict for each finding.
     fn verify_state_machines(
         &mut self,
@@ -111,7 +111,11 @@ impl LockedSource {
                     && !scope.log_only
                     && state_store::was_checked(fs, opened.into(), checked.as_ref());
             }
-            if let Some(mut finding) = checked {
+            let imported = match imported_store::check(fs, opened.into(), Level::Full, observer) {
+                Err(StoreError::Stopped) => return Err(Error::Cancelled),
+                imported => imported?.filter(|finding| finding.severity == Severity::Warning),
+            };
+            for mut finding in checked.into_iter().chain(imported) {
                 finding.tell(self.wording);
                 // The backup reports only the errors of its verdict, so a warning is added here.
                 if finding.severity == Severity::Warning {

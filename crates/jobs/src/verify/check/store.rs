@@ -5,19 +5,23 @@ use std::collections::BTreeMap;
 use super::Check;
 use crate::event::Event;
 use crate::migrate::{RealTargets, is_rollback_ready, notes_about_unknown_rows};
-use crate::model::{AppendInstant, Finding, IndexRange, LogIndex};
+use crate::model::remedy::{Loss, Procedure};
+use crate::model::{AppendInstant, Code, Finding, IndexRange, LogIndex, Remedy, Severity};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
 use crate::state_store::LiveCopy;
-use crate::store::embedded::Boundaries;
+use crate::store::embedded::{Boundaries, obstacle_to_adapter};
+use crate::store::open::app_files::{has_run, states_of};
 use crate::store::open::{Opener, check_missing_fastlog, check_old_log, snapshot_folders};
+use crate::store::redb::described::own_records::has_own_records;
 use crate::store::servers::Advisor;
-use crate::store::{Found, Input, Level, OpenError, OpenStore};
+use crate::store::{Format, Found, Input, Level, OpenError, OpenStore, place_of};
+use crate::uncovered::is_uncovered;
 use crate::verify::{
     Answer, Error, Location, Outcome, Problem, Report, Sizes, Start, access, read,
 };
 use crate::vfs::Fs;
-use crate::{backup, compact, state_store};
+use crate::{backup, compact, imported_store, state_store};
 
 impl Check<'_> {
     /// Checks the log and the other files of its node, and predicts whether the server will start.
@@ -42,6 +46,12 @@ impl Check<'_> {
         if let Some(finding) = self.check_state_machine(source, report)? {
             outcome.add([finding].into_iter().collect());
         }
+        if !request.open.alone && !request.is_preview {
+            let imported = imported_store::check(fs, source, request.level, self.observer)
+                .map_err(|error| self.problem(Error::Store(error), report.found.clone()))?;
+            outcome.add(imported.into_iter().collect());
+            report.is_uncovered = node.damage.errors() == 0 && is_uncovered(fs, source);
+        }
 
         let mut divergence = opened.description.divergence.clone();
         if location.is_real_disk() && !request.open.alone {
@@ -53,6 +63,10 @@ impl Check<'_> {
             }
             outcome.add(check_missing_fastlog(self.fs, self.clock, &opened).into_iter().collect());
             outcome.add(notes_about_unknown_rows(fs, source));
+            if let Some(refusal) = refusal_of_adapter(source) {
+                divergence.get_or_insert_with(|| refusal.clone());
+                outcome.add([refusal].into_iter().collect());
+            }
         }
 
         report.start = self.predict_start(source, &node, location);
@@ -173,6 +187,22 @@ fn check_access(fs: &dyn Fs, source: Input<'_>, outcome: &mut Outcome, node: &mu
     Advisor::of(source.description).advise(&mut finding);
     outcome.add([finding.clone()].into_iter().collect());
     node.broken.push(finding);
+}
+
+/// The warning for a converted log on which the adapter of its library will not start. If anything else has
+/// run on that log, the application uses no adapter.
+fn refusal_of_adapter(source: Input<'_>) -> Option<Finding> {
+    if source.store.format() != Format::FastLog || has_run(source.store) {
+        return None;
+    }
+    let states = states_of(source.store);
+    let mut converted = states.iter().filter(|(_, state)| !has_own_records(state));
+    let obstacle = converted.find_map(|(_, state)| obstacle_to_adapter(state))?;
+    let step = format!("Revert the conversion, and {}", obstacle.remedy);
+    let found = format!("the adapter will refuse this log: {}", obstacle.cause);
+    let warning = Finding::note(Code::HARMFUL_START, found).as_severity(Severity::Warning);
+    let remedy = Remedy::from(Procedure::sentence("import-instead", Loss::Nothing, &step));
+    Some(warning.at(place_of(&source.description.store)).with_remedy(remedy))
 }
 
 fn unexplained_start(log: &Log) -> Option<LogIndex> {

@@ -53,7 +53,10 @@ pub use split::{Split, split};
 #[doc(hidden)]
 pub use state_file::StateFile;
 #[doc(hidden)]
-pub use state_keys::{StateKeys, had_value_on_redb, has_long_unknown_key, purged_on_redb};
+pub use state_keys::{
+    StateKeys, application_keys, had_value_on_redb, has_long_unknown_key, may_have_state_in_keys,
+    purged_on_redb,
+};
 pub use view::{LogView, log_only};
 pub(in crate::formats::redb) use {
     applied::fault_if_behind, file::tree_rows, intact::IntactTables, kept::KeptTables,

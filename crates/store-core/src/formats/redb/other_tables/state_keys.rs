@@ -12,9 +12,11 @@ use crate::formats::embedded::{Marks, Record, RustLibrary};
 use crate::formats::redb::described::own_records::has_own_records;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::derived::UNKNOWN_ROWS_MAX;
-use crate::formats::redb::other_tables::keys::{applied, names_applied, other_keys};
+use crate::formats::redb::other_tables::keys::{
+    applied, is_key_of_raftlog, names_applied, other_keys,
+};
 use crate::formats::redb::words::{Topic, Words, boundary_of, parts_of_key, plain};
-use raftlog_model::{LogIndex, LogState};
+use raftlog_model::{LogIndex, LogState, StableValue};
 
 /// A shorter value under the name of a snapshot is only a counter or a setting.
 const SNAPSHOT_BYTES_MIN: usize = 9;
@@ -108,6 +110,24 @@ pub fn has_long_unknown_key(state: &LogState) -> bool {
         value_of(state, key).len() > SETTING_BYTES_MAX
             && !parts_of_key(key).any(|name| name.names_identity())
     })
+}
+
+/// The keys of the group with this `state` that are neither records of its log nor raftlog's own.
+pub fn application_keys(state: &LogState) -> Vec<&[u8]> {
+    if state.schema.is_some() {
+        return other_keys(state);
+    }
+    let keys = state.stable.keys().map(Vec::as_slice);
+    keys.filter(|key| !is_key_of_raftlog(key) && !state.repeats_hard_state(key)).collect()
+}
+
+/// Whether any key of the group with this `state` could be a state machine or a snapshot.
+pub fn may_have_state_in_keys(state: &LogState) -> bool {
+    let is_snapshot = |(key, value): (&Vec<u8>, &StableValue)| {
+        boundary_of(key) == Some(Topic::Snapshot) && value.bytes.len() >= SNAPSHOT_BYTES_MIN
+    };
+    let is_identity = |key: &[u8]| parts_of_key(key).any(|name| name.names_identity());
+    state.stable.iter().any(is_snapshot) || !application_keys(state).into_iter().all(is_identity)
 }
 
 /// The last index that was purged when the group with this `state` was in redb, or 0.
