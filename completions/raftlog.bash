@@ -49,7 +49,7 @@ _raftlog_flags() {
         'rollback') flags='--dry-run --accept --pause --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-logs-table --redb-conf-table --redb-group-pattern --color -h --help' ;;
         'compact') flags='--out --in-place --accept --dry-run --yes --pause --lock-timeout --output --json --progress -q --quiet -v --verbose --live --allow-loss --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --color -h --help' ;;
         'backup') flags='--compression --alone --exclude --files-only --copy-to --from-copy --live --pause --dry-run --yes --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --color -h --help' ;;
-        'restore') flags='--in-place --allow-loss --dry-run --yes --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --color -h --help' ;;
+        'restore') flags='--in-place --exact --allow-loss --dry-run --yes --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --color -h --help' ;;
         'diff') flags='--group --unnamed --index --ignore --state --live --pause --alone --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --reading --wal-dir --color -h --help' ;;
         'simulate') flags='--engine --durability --strategy --flush --rate --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --no-faults --jobs --report --replay --keep --details --strict --pause --lock-timeout --output --progress -q --quiet -v --verbose --live --json --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --color -h --help' ;;
         'summary') flags='--host --live --pause --lock-timeout --output --json --progress -q --quiet -v --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --color -h --help' ;;
@@ -193,7 +193,7 @@ _raftlog_flag() {
         migrate:--lock-timeout) kind=text needed=1 ;;
         migrate:--output | migrate:--format) kind=choice choices='text json' needed=1 ;;
         migrate:--progress) kind=choice choices='auto plain never' needed=1 ;;
-        migrate:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        migrate:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         migrate:--other-tables-to) kind=path needed=1 ;;
         migrate:--to-redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         migrate:--redb-format) kind=choice choices='2 3' needed=1 ;;
@@ -215,7 +215,7 @@ _raftlog_flag() {
         rollback:--lock-timeout) kind=text needed=1 ;;
         rollback:--output | rollback:--format) kind=choice choices='text json' needed=1 ;;
         rollback:--progress) kind=choice choices='auto plain never' needed=1 ;;
-        rollback:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        rollback:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         rollback:--other-tables-from) kind=path needed=1 ;;
         rollback:--to-redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         rollback:--redb-format) kind=choice choices='2 3' needed=1 ;;
@@ -235,7 +235,7 @@ _raftlog_flag() {
         compact:--lock-timeout) kind=text needed=1 ;;
         compact:--output | compact:--format) kind=choice choices='text json' needed=1 ;;
         compact:--progress) kind=choice choices='auto plain never' needed=1 ;;
-        compact:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        compact:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         compact:--redb-layout) kind=path needed=1 ;;
         compact:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         compact:--redb-logs-table) kind=text needed=1 ;;
@@ -265,7 +265,7 @@ _raftlog_flag() {
         backup:--redb-file-pattern) kind=text needed=1 ;;
         backup:--wal-dir) kind=directory needed=1 ;;
         backup:--color) kind=choice choices='auto always never' needed=1 ;;
-        restore:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        restore:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         restore:--lock-timeout) kind=text needed=1 ;;
         restore:--output | restore:--format) kind=choice choices='text json' needed=1 ;;
         restore:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -369,7 +369,7 @@ _raftlog_flag() {
         recover:--lock-timeout) kind=text needed=1 ;;
         recover:--output | recover:--format) kind=choice choices='text json' needed=1 ;;
         recover:--progress) kind=choice choices='auto plain never' needed=1 ;;
-        recover:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        recover:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         recover:--redb-layout) kind=path needed=1 ;;
         recover:--redb-schema) kind=choice choices='raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw' needed=1 ;;
         recover:--redb-logs-table) kind=text needed=1 ;;
@@ -383,7 +383,7 @@ _raftlog_flag() {
         repair:--base) kind=path needed=1 ;;
         repair:--remedy) kind=text needed=1 ;;
         repair:--member) kind=text needed=1 ;;
-        repair:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        repair:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         repair:--from) kind=choice choices='redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite' needed=1 ;;
         repair:--pause) kind=text needed=1 ;;
         repair:--lock-timeout) kind=text needed=1 ;;
@@ -402,7 +402,7 @@ _raftlog_flag() {
         rewind:--until) kind=text needed=1 ;;
         rewind:--skip) kind=text needed=1 ;;
         rewind:--out) kind=path needed=1 ;;
-        rewind:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        rewind:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         rewind:--base) kind=path needed=1 ;;
         rewind:--member) kind=text needed=1 ;;
         rewind:--pause) kind=text needed=1 ;;
@@ -423,7 +423,7 @@ _raftlog_flag() {
         apply:--also) kind=path needed=2 ;;
         apply:--set-aside) kind=path needed=1 ;;
         apply:--keep-in) kind=directory needed=1 ;;
-        apply:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        apply:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         apply:--lock-timeout) kind=text needed=1 ;;
         apply:--output | apply:--format) kind=choice choices='text json' needed=1 ;;
         apply:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -437,7 +437,7 @@ _raftlog_flag() {
         apply:--wal-dir) kind=directory needed=1 ;;
         apply:--color) kind=choice choices='auto always never' needed=1 ;;
         revert:--change) kind=text needed=1 ;;
-        revert:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        revert:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         revert:--lock-timeout) kind=text needed=1 ;;
         revert:--output | revert:--format) kind=choice choices='text json' needed=1 ;;
         revert:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -451,7 +451,7 @@ _raftlog_flag() {
         revert:--wal-dir) kind=directory needed=1 ;;
         revert:--color) kind=choice choices='auto always never' needed=1 ;;
         discard:--move-to | discard:--to | discard:--out) kind=directory needed=1 ;;
-        discard:--allow-loss) kind=list choices='entries vote identity other-files all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
+        discard:--allow-loss) kind=list choices='entries vote identity other-files contents all appended-at extensions unknown-fields commit-index vote-candidate stable-keys snapshot-marker entry-kind term hole groups superseded-records payloads other-tables state-machine stale-state-machine' is_optional=yes ;;
         discard:--lock-timeout) kind=text needed=1 ;;
         discard:--output | discard:--format) kind=choice choices='text json' needed=1 ;;
         discard:--progress) kind=choice choices='auto plain never' needed=1 ;;
@@ -486,7 +486,6 @@ _raftlog_flag() {
         export:--color) kind=choice choices='auto always never' needed=1 ;;
         runbook:--nodes) kind=text needed=1 ;;
         runbook:--render) kind=choice choices='sh md ansible inventory' needed=1 ;;
-        runbook:--strays) kind=path needed=3 ;;
         runbook:--keep) kind=text needed=1 ;;
         runbook:--patience) kind=text needed=1 ;;
         runbook:--in-use) kind=path needed=1 ;;

@@ -900,6 +900,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l allow-loss -
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -1080,6 +1081,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l allow-loss -
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -1235,6 +1237,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rollback" -l allow-loss 
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -1379,6 +1382,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l allow-loss -
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -1557,6 +1561,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -1644,6 +1649,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Change the stopped node; `revert` undoes this'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l exact -d 'Restore every byte, also the grant with which an old leader of openraft can resume'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything, and only print the plan'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json, or for jsonl if entries or records are listed'
@@ -2030,6 +2036,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l allow-loss -
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -2125,6 +2132,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -2244,6 +2252,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l allow-loss -d
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -2350,6 +2359,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l allow-loss -d 
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -2446,6 +2456,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l allow-loss -d
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -2542,6 +2553,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l allow-loss -
 vote\t''
 identity\t''
 other-files\t''
+contents\t''
 all\t''
 appended-at\t''
 extensions\t''
@@ -2723,9 +2735,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l render -d 'W
 md\t''
 ansible\t''
 inventory\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'List the files in a node\'s log location that do not belong to the node' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --part and --strays: the name of the log to keep' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --part and --strays: how long to wait for a log that is in use' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --part: the name of the log to keep' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --part: how long to wait for a log that is in use' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'Used by the generated scripts: exit with 11 if a server has this log open' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old application does not start' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l plan-for -d 'Used by the generated scripts: print the notes, and check that BACKUPS has enough space for these nodes' -r -F
