@@ -63,6 +63,8 @@ fn a_restore_that_contains_the_whole_node_needs_no_consent() {
     let machine = Machine::with_archive(RESCUED);
     for node in ["etcd", "consul"] {
         machine.run(0, &format!("raftlog backup {node} {node}.tar.gz"));
+        // Any other contents of this file would need consent.
+        machine.run(0, "cp consul/serf/local.snapshot consul-earlier/serf");
         let done = machine
             .run_json(0, &format!("raftlog restore {node}.tar.gz {node}-earlier --in-place"));
         assert_eq!(done["change"]["loses"], json!([]));

@@ -173,8 +173,9 @@ fn the_link_to_a_converted_log_is_kept_with_the_old_files() {
     machine
         .run(0, &format!("mkdir disk away && mv {log} disk && ln -s \"$PWD/disk/raft.db\" {log}"));
     let old = machine.contents("node");
-    let switch =
-        format!("{TO_WAL} && readlink {log} | grep placeholder && raftlog verify --strict node");
+    let switch = format!(
+        "{TO_WAL} --allow-loss other-files && readlink {log} | grep placeholder && raftlog verify --strict node"
+    );
     machine.run(0, &format!("{switch} && raftlog revert node && test -L {log}"));
     assert_eq!(machine.contents("node"), old);
     machine.run(0, &format!("{switch} && raftlog discard node --to away"));

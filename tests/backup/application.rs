@@ -59,7 +59,6 @@ fn a_backup_names_the_files_that_it_leaves_out() {
 #[test]
 fn a_verdict_says_that_the_state_is_not_checked() {
     let shell = nodes(quick_or_ci("redb", "fastlog"));
-    shell.run(0, "rm late/state.bin");
     for node in ["late", "d-engine-snapshot-cut", "d-engine-state-damaged"] {
         shell.prints(0, &format!("raftlog verify {node}"), UNCHECKED);
     }
@@ -101,7 +100,8 @@ fn the_suggested_restore_moves_the_later_files_and_nothing_else() {
         }
         shell.run(0, raftlog_commands(&refusal).last().unwrap());
         shell.run(0, "test -S late/api && test -f late/logs/app.log && test -f late/key.pem");
-        shell.run(0, "diff -r early late -x api -x logs -x key.pem -x .raftlog");
+        shell.run(0, "diff -r early late -x api -x logs -x key.pem -x .raftlog -x log.redb");
+        shell.run(0, "raftlog diff b.tar late");
         shell.run(0, "raftlog revert late && rm -r late/.raftlog && test -f late/sm/2.sst");
         assert_eq!(names_in(&shell.path("late")), before);
     }
@@ -141,7 +141,7 @@ fn a_purged_log_that_is_restored_alone_leaves_the_state_in_place() {
     write_state(&shell, "late/sm.redb", "value");
     shell.run(0, "touch -t 202001010000 late/* && cp -a late before");
     shell.run(0, "raftlog backup late/log.redb log.tar --alone && rm late/log.redb");
-    shell.run(0, "raftlog restore log.tar late --in-place --allow-loss all,other-files");
+    shell.run(0, "raftlog restore log.tar late --in-place --exact --allow-loss all,other-files");
     shell.run(0, "diff -r before late -x .raftlog");
 
     shell.run(0, "raftlog backup early/log.redb early.tar && touch -t 203701010000 late/state.bin");
@@ -186,8 +186,8 @@ fn a_restore_keeps_what_the_backup_could_not_include() {
 fn a_configuration_file_does_not_make_the_backup_of_a_log_complete() {
     let shell = nodes("redb");
     shell.run(0, "mv late/state.bin . && echo 'id = 1' > late/config.toml");
-    shell.prints(0, "raftlog backup late b.tar", "R107");
-    shell.prints(0, "raftlog verify b.tar", "no snapshot or state machine was found");
+    shell.prints(3, "raftlog backup late b.tar", "R107");
+    shell.prints(3, "raftlog verify b.tar", "nothing that could be the application's state");
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn the_original_gets_its_log_back_after_a_converted_copy_was_deleted() {
     let shell = nodes("redb");
     shell.run(0, "mkdir ssd && cp late/log.redb ssd && mv late/log.redb before");
     shell.run(0, "ln -s $PWD/ssd/log.redb late && cp -a late trial");
-    shell.run(0, "raftlog migrate trial --to fastlog --in-place && rm -r trial");
+    shell.run(0, "raftlog migrate trial --in-place --allow-loss other-files && rm -r trial");
     shell.prints(1, "raftlog verify late", "copy that file over the placeholder");
     shell.run(0, "cp ssd/.raftlog/*/old/log.redb late/log.redb && cmp before ssd/log.redb");
     shell.run(0, "raftlog verify late --before-start");

@@ -412,12 +412,13 @@ fn a_restore_in_place_replaces_links_and_not_their_targets() {
     shell.run(0, LINKS);
     shell.run(0, "raftlog backup d b.tgz && cp -a d whole && echo kept > outside && cd d &&
         rm -r logs self chain && echo file > chain && ln -sfn ../outside app.log && cp -a . ../before");
-    let planned =
-        report(&shell, 0, "restore b.tgz d --in-place --dry-run")["change"]["paths"].take();
+    let planned = report(&shell, 0, "restore b.tgz d --in-place --allow-loss --dry-run")["change"]
+        ["paths"]
+        .take();
     assert_eq!(planned.as_array().unwrap().len(), 4, "{planned}");
     shell.run(
         0,
-        "raftlog restore b.tgz d --in-place && diff -r --no-dereference -x .raftlog whole d",
+        "raftlog restore b.tgz d --in-place --allow-loss && diff -r --no-dereference -x .raftlog whole d",
     );
     assert_eq!(fs::read_to_string(shell.path("outside")).unwrap(), "kept\n");
     assert_eq!(report(&shell, 0, "restore b.tgz d --in-place")["change"]["effect"], "already-done");
@@ -463,7 +464,7 @@ fn a_restore_in_place_follows_a_link_among_the_files_of_the_log() {
 fn discard_moves_the_links_that_a_restore_has_replaced() {
     let shell = Case::with_two_servers();
     shell.run(0, "echo 1 > d/a && echo 2 > d/b && ln -s a d/current && raftlog backup d b.tgz");
-    shell.run(0, "ln -sf b d/current && raftlog restore b.tgz d --in-place");
+    shell.run(0, "ln -sf b d/current && raftlog restore b.tgz d --in-place --allow-loss");
     shell.run(0, "mkdir old && raftlog discard d --move-to old");
     assert_eq!(shell.run(0, "readlink old/*/current").trim(), "b");
 }

@@ -69,6 +69,15 @@ fn a_log_that_is_complete_or_may_have_the_state_is_a_sound_backup() {
     }
 }
 
+#[test]
+fn a_log_with_own_records_may_have_the_state_in_its_keys() {
+    for (tables, is_sound) in [(vec![("kv", vec![("a", vec![1])])], true), (Vec::new(), false)] {
+        let case = node(6, &tables);
+        case.out("migrate app/raft --in-place --own-records");
+        assert_backup(&case, "app/raft", is_sound);
+    }
+}
+
 /// A node whose state is in SQLite, with writes that only the `journal` has.
 fn with_database(journal: &str) -> Case {
     let case = node(1, &[]);

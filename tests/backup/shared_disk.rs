@@ -52,7 +52,8 @@ fn a_known_server_gets_its_own_files_back_and_other_programs_keep_theirs() {
         shell.run(0, &format!("echo old > {node}/own"));
         back_up_and_let_others_write(&shell, node, FOLDERS);
         shell.run(0, &format!("echo new > {node}/own && truncate -s +4096 disk/{log}"));
-        let restored = report(&shell, 3, &format!("restore b.tar {node} --in-place"));
+        let restored =
+            report(&shell, 3, &format!("restore b.tar {node} --in-place --allow-loss contents"));
         assert_eq!(named(&restored, "warning"), ["app.lock", "orders", "sent"], "{link}");
         shell.run(0, &format!("raftlog discard {node} && diff -r -x .raftlog expected disk"));
         assert_eq!(shell.run(0, &format!("cat {node}/own")), "old\n");
@@ -334,9 +335,10 @@ fn every_command_asks_before_it_takes_other_files() {
         assert!(!changed.contains("no effect"), "{changed}");
         shell.run(0, &format!("raftlog revert {node} && diff -r -x .raftlog expected disk"));
 
-        // The node's own files need no such consent.
+        // Only a conversion needs such consent for the node's own files.
         shell.run(0, "rm -r disk/app");
-        let again = format!("raftlog {command} --allow-loss");
+        let consent = if command.starts_with("migrate") { "all,other-files" } else { "all" };
+        let again = format!("raftlog {command} --allow-loss {consent}");
         shell.prints(0, &again, "old files");
     }
 }
@@ -346,7 +348,7 @@ fn every_command_asks_before_it_takes_other_files() {
 fn a_revert_behind_a_link_keeps_the_log_directory_that_it_removes() {
     let shell = Case::with_two_servers();
     link_to_disk(&shell, "n/server/raft");
-    shell.run(0, "raftlog migrate n --to raft-wal --in-place --allow-loss");
+    shell.run(0, "raftlog migrate n --to raft-wal --in-place --allow-loss all,other-files");
     shell.run(0, "truncate -s +4096 disk/wal/*.wal && cp -a disk expected");
     shell.run(0, "raftlog revert n && test ! -e disk/wal && ls disk/.raftlog/2-*/old/wal/*.wal");
     shell.run(0, "raftlog revert n --change 2");

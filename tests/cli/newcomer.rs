@@ -114,7 +114,7 @@ fn a_conversion_says_which_flag_answers_its_question() {
 fn a_rollback_after_a_purge_says_what_it_needs() {
     let shell = with_logs();
     shell.run(0, "raftlog migrate json-bytes.redb log");
-    let log = FastLog::on_disk(shell.path("log"), &Options::default().beside_other_logs()).unwrap();
+    let log = FastLog::on_disk(shell.path("log"), &Options::default().trial()).unwrap();
     let purged = LogId { index: LogIndex(12), term: Term(2) };
     let mut batch = Batch::new();
     batch.compact(log.groups()[0].1, purged, AppliedAndSynced::through(purged.index));

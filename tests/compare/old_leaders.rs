@@ -253,7 +253,7 @@ fn a_recorded_restore_tells_an_old_copy_from_a_follower_that_lags() {
     case.says("compare east north west", 0, &[]);
     case.says("backup east b.tgz", 0, &[]);
     Log { last: 30, ..LOG }.write(&case, "east");
-    case.says("restore b.tgz east --in-place --allow-loss", 0, &[]);
+    case.says("restore b.tgz east --in-place --exact --allow-loss", 0, &[]);
     case.says("compare east north west", 1, &["AT RISK", "R140"]);
 
     // The node has followed a leader since.
@@ -266,7 +266,7 @@ fn a_restore_onto_an_empty_disk_is_evidence_too_even_in_a_summary() {
     let case = LOG.cluster(&[20, 30, 30]);
     rename(&case, ["east", "north", "west"]);
     case.run(0, "raftlog backup east b.tgz; rm -r east; mkdir east");
-    case.says("restore b.tgz east --in-place", 0, &["--withdraw-grants"]);
+    case.says("restore b.tgz east --in-place --exact", 0, &["--withdraw-grants"]);
     save_output(&case, &["summary", "east"], "east.summary");
     for east in ["east", "east.summary"] {
         case.says(&format!("compare {east} north west"), 1, &["R140", "--withdraw-grants"]);
@@ -451,12 +451,12 @@ fn restore_has_a_note_for_a_node_that_may_resume() {
         log.write_all(&case, &[30]);
         for target in ["new", "n1 --in-place --allow-loss entries"] {
             for flag in [" --dry-run", ""] {
-                let command = format!("restore b.tgz {target}{flag}");
+                let command = format!("restore b.tgz {target} --exact{flag}");
                 assert_eq!(severity(&case, &command), expected, "{command}");
             }
         }
         if !expected.is_null() {
-            case.says("restore b.tgz other", 0, &["note: if this node is member 1"]);
+            case.says("restore b.tgz other --exact", 0, &["note: if this node is member 1"]);
         }
     }
 }

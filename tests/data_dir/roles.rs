@@ -261,6 +261,9 @@ fn the_hidden_snapshots_of_an_application_are_backed_up_and_restored() {
         let shell = with_node("redb");
         shell.run(0, &format!("mkdir -p $(dirname data/{file}) && echo old > data/{file}"));
         shell.run(0, &format!("raftlog backup data c.tar && echo new > data/{file}"));
-        shell.run(0, &format!("raftlog restore c.tar data --in-place && grep old data/{file}"));
+        shell.run(
+            0,
+            &format!("raftlog restore c.tar data --in-place --allow-loss && grep old data/{file}"),
+        );
     }
 }

@@ -157,10 +157,8 @@ fn the_first_command_runs_on_the_bundled_fixture() {
     let (code, out, err) = run("");
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("350 entries") && out.contains("every field compared: equal"), "{out}");
-    assert_eq!(
-        Vec::from_iter(out.lines().skip(2)),
-        ["  note       rollback: works, with `raftlog rollback`"]
-    );
+    assert_eq!(out.lines().nth(2), Some("  note       rollback: works, with `raftlog rollback`"));
+    assert!(out.lines().nth(3).is_some_and(|line| line.contains("placeholder")), "{out}");
 
     // The command can be repeated.
     let (code, out, err) = run("--json");

@@ -50,8 +50,7 @@ fn goes_there_and_back<K: Codec>() {
     assert_eq!(Contents::of_redb::<K>(&dir.path().join("log.redb"), "rows", "state"), expected);
     assert_eq!(raftlog_in(dir.path(), &["migrate", "log.redb", "again", "--to", "fastlog"]).0, 0);
     // `migrate` leaves the facts of a record out of its key.
-    let log = FastLog::on_disk(dir.path().join("again"), &Options::default().beside_other_logs())
-        .unwrap();
+    let log = FastLog::on_disk(dir.path().join("again"), &Options::default().trial()).unwrap();
     let state = log.state(log.groups()[0].1).unwrap();
     assert!(state.schema.is_some_and(|schema| schema.starts_with("openraft-")));
     assert!(

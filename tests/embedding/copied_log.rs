@@ -31,7 +31,8 @@ fn in_another_directory_no_path_is_invented() {
     shell.run(0, "raftlog migrate unused --to redb --in-place");
     assert_eq!(names_in(&shell.path("unused")), [".raftlog", "log.fastlog"]);
 
-    block_on(LogStore::<Types, Postcard>::builder(shell.path("used/log.fastlog")).open()).unwrap();
+    block_on(LogStore::<Types, Postcard>::builder(shell.path("used/log.fastlog")).trial().open())
+        .unwrap();
     shell.prints(12, "raftlog migrate used --to redb --in-place", "specify the path");
     shell.run(0, "raftlog migrate used/log.fastlog used/log.redb --to redb --in-place");
     shell.run(0, "test -f n1/log.redb && raftlog verify used --before-start");

@@ -15,7 +15,7 @@ use crate::support::{self, fixtures, inspect_states, migrate, names_in, raftlog_
 
 /// Votes for `node` in the next term, and appends and commits one command. Returns its id.
 fn write_command(path: &Path, node: Option<Candidate>, command: &[u8]) -> LogId {
-    let log = FastLog::on_disk(path, &Options::default()).unwrap();
+    let log = FastLog::on_disk(path, &Options::default().trial()).unwrap();
     let (_, group) = log.groups().remove(0);
     let state = log.state(group).unwrap();
     let (term, index) =

@@ -52,7 +52,7 @@ fn vote_after_rollback(shell: &Case, dir: &str, flags: &str) -> Vote<u64> {
 fn a_leader_holds_an_election_on_its_own_log_and_on_every_kind_of_copy() {
     let shell = Case::with_two_servers();
     lead(&mut start(&shell, "node", LEADER), LEADER, 10);
-    shell.run(0, "raftlog backup node b.tar && cp -a node saved");
+    shell.run(0, "raftlog backup node b.tar --alone && cp -a node saved");
     assert!(!has_grant(start(&shell, "node", LEADER)));
     for copy in ["cp -r node copy", "raftlog restore b.tar copy"] {
         shell.run(0, &format!("rm -rf copy && {copy}"));

@@ -418,8 +418,7 @@ fn no_vote_is_written_only_in_a_form_that_the_layout_gives() {
     write_layout(dir, "before.redb", |layout| layout);
     let notes = gaps(dir, "migrate before.redb log.fastlog --to fastlog --redb-layout raft.layout");
     assert!(notes.iter().any(|note| note.contains("no-vote=null")), "{notes:#?}");
-    let log =
-        FastLog::on_disk(dir.join("log.fastlog"), &Options::default().beside_other_logs()).unwrap();
+    let log = FastLog::on_disk(dir.join("log.fastlog"), &Options::default().trial()).unwrap();
     let (hard, mut batch) =
         (HardState { term: Some(Term(8)), vote: None, commit: None }, Batch::new());
     batch.hard_state(log.groups()[0].1, &hard).unwrap();

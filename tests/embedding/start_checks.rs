@@ -73,7 +73,7 @@ fn a_node_that_began_on_fastlog_does_not_run_beside_a_log_that_the_old_build_has
 fn a_mistyped_target_does_not_convert_the_redb_log_of_a_used_fastlog_again() {
     let case = on_redb();
     case.run(0, "mkdir trial && raftlog migrate node/log.redb trial/log --to fastlog");
-    lead(&mut block_on(builder(&case, "trial/log").open()).unwrap(), 2, 10);
+    lead(&mut block_on(builder(&case, "trial/log").trial().open()).unwrap(), 2, 10);
     let report = case.out("migrate trial/log --to fastlog --in-place --json");
     assert!(report.contains("replace the redb file"), "{report}");
 
@@ -90,7 +90,7 @@ fn a_trial_in_another_directory_opens_and_leaves_its_original_alone() {
     case.out("migrate node/log.redb node/log --to fastlog");
     case.run(0, "mkdir moved && mv node/log moved");
     for trial in ["trial/log", "moved/log"] {
-        lead(&mut block_on(builder(&case, trial).open()).unwrap(), 1, 10);
+        lead(&mut block_on(builder(&case, trial).trial().open()).unwrap(), 1, 10);
         case.run(0, "cmp node/log.redb before");
     }
 }

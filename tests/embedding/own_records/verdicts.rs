@@ -16,7 +16,7 @@ fn no_healthy_node_is_damaged_and_each_backup_restores() {
         assert_eq!(report["exit_code"], code, "{name}: {report}");
         case.run(
             0,
-            "raftlog backup n n.tgz; mkdir new; raftlog restore n.tgz new --in-place || [ $? = 3 ]",
+            "raftlog backup n n.tgz --alone; mkdir new; raftlog restore n.tgz new --in-place || [ $? = 3 ]",
         );
         assert_eq!(Tables::read(&case.path("new/raft.redb")), tables, "{name}");
     }

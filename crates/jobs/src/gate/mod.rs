@@ -257,7 +257,8 @@ impl Gate<'_> {
         allowed.entries |=
             judged.forgone.has_only_entries_of(&judged.change.groups_that_lose_position);
         let shared = lease.node().shared_paths_of(&judged.change);
-        if !shared.is_empty() && !allowed.other_files {
+        // The same consent covers the files of other programs, so the operator must first be told of those.
+        if !shared.is_empty() && !allowed.other_files && judged.forgone.other_files.is_empty() {
             return Err(Error::Outside(shared));
         }
         if judged.change.losses.beyond(allowed) != Losses::NONE {

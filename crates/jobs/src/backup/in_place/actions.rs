@@ -170,7 +170,7 @@ impl Walk<'_> {
                     || (is_state && !is_unrelated())
                     || self.is_journal_of_database_in(new, &other)
                 {
-                    self.record_replaced(&other, is_state);
+                    self.record_replaced(&other, is_state || place.files.is_raft_state(&other));
                     self.set_aside(other);
                 } else {
                     self.actions.unmatched.push(other);
@@ -221,8 +221,9 @@ impl Walk<'_> {
 
     /// Records that the node loses the contents of `path`. The gate compares logs, and a server's Raft state.
     fn record_replaced(&mut self, path: &Path, is_state: bool) {
-        let is_of_application = matches!(self.place.files.role(path), Role::State | Role::Snapshot);
-        let is_compared = is_state && (self.place.has_server || !is_of_application);
+        let is_of_application =
+            !self.place.has_server && self.place.files.role(path) == Role::State;
+        let is_compared = is_state && !is_of_application;
         if !is_compared && holds_data(self.fs, path) && may_hold_state(self.fs, path) {
             self.actions.replaced_files.push(path.to_owned());
         }

@@ -404,6 +404,11 @@ impl RecordedLayout {
         self.layout.record(key).is_some_and(Record::has_term_or_vote)
     }
 
+    /// Whether a stable key is a record of the layout.
+    pub(in crate::formats) fn describes(&self, key: &[u8]) -> bool {
+        self.layout.record(key).is_some()
+    }
+
     /// Whether a stable key belongs to the log, and not to the state machine.
     pub(in crate::formats) fn is_log_key(&self, key: &[u8]) -> bool {
         self.layout.record(key).is_none_or(|record| self.keeps(record))

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde_json::value::RawValue;
 
 use crate::formats::embedded::{Marks, Record, RustLibrary};
+use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::described::own_records::has_own_records;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::derived::UNKNOWN_ROWS_MAX;
@@ -114,11 +115,16 @@ pub fn has_long_unknown_key(state: &LogState) -> bool {
 
 /// The keys of the group with this `state` that are neither records of its log nor raftlog's own.
 pub fn application_keys(state: &LogState) -> Vec<&[u8]> {
-    if state.schema.is_some() {
+    if state.schema.is_some() && !has_own_records(state) {
         return other_keys(state);
     }
-    let keys = state.stable.keys().map(Vec::as_slice);
-    keys.filter(|key| !is_key_of_raftlog(key) && !state.repeats_hard_state(key)).collect()
+    let layout = RecordedLayout::of(state);
+    let is_of_log = |key: &[u8]| {
+        is_key_of_raftlog(key)
+            || state.repeats_hard_state(key)
+            || layout.as_ref().is_some_and(|layout| layout.describes(key))
+    };
+    state.stable.keys().map(Vec::as_slice).filter(|key| !is_of_log(key)).collect()
 }
 
 /// Whether any key of the group with this `state` could be a state machine or a snapshot.
