@@ -213,6 +213,18 @@ fn a_split_file_is_trusted_unless_the_redb_file_has_later_rows() {
 }
 
 #[test]
+fn an_unused_trial_is_replaced_together_with_its_split_file() {
+    let case = node("shared");
+    case.run(0, &format!("rm -r {FASTLOG}"));
+    case.out(&format!(
+        "migrate n/raft.redb {FASTLOG} --to fastlog --other-tables-to n/state.redb --durability -1"
+    ));
+    case.out(&format!("{STEP_WITH_STATE} --dry-run"));
+    assert_eq!(case.report(0, STEP_WITH_STATE)["result"]["durability"], 1);
+    assert_eq!(keys_in(&case, "n/state.redb"), ["a", "b"]);
+}
+
+#[test]
 fn a_copy_that_has_dropped_the_times_does_not_make_an_outdated_split_file_trusted() {
     let case = node("shared");
     case.run(0, &format!("rm -r {FASTLOG}"));
@@ -364,11 +376,10 @@ fn a_redb_log_with_later_entries_or_a_later_purge_mark_is_refused() {
 }
 
 #[test]
-fn an_outdated_copy_is_refused_but_lets_the_redb_build_start() {
+fn an_outdated_copy_lets_the_redb_build_start_and_is_replaced() {
     let case = node("outdated");
-    refusal(&case, 12, STEP);
+    refusal(&case, 12, &format!("migrate n/raft.redb {FASTLOG} --in-place"));
     case.out("verify --before-start n");
-    case.run(0, "mv n/raft.redb.fastlog .");
     case.out(STEP);
     assert_eq!(entries(&case, FASTLOG).len(), 37);
 }

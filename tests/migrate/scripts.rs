@@ -76,7 +76,7 @@ fn assert_converted(case: &Case) {
     case.run(0, "raftlog verify --strict n; raftlog diff n original; test -d n/raft.redb.fastlog");
     case.run(
         0,
-        "raftlog restore backups/node.tar.gz restored; diff -r restored original; rm -r restored",
+        "raftlog restore backups/node.tar.gz restored --exact; diff -r restored original; rm -r restored",
     );
     case.run(0, "cmp backups/n.before-1/raft.redb original/raft.redb; test ! -e backups/node.copy; test ! -e n/.raftlog");
 }
@@ -94,7 +94,7 @@ fn a_stopped_node_is_only_copied_and_converted() {
     assert_eq!(names_in(&case.path("n")), names_in(&case.path("original")));
     case.run(
         0,
-        "raftlog diff n original; raftlog restore backups/node-before-the-way-back.tar.gz restored",
+        "raftlog diff n original; raftlog restore backups/node-before-the-way-back.tar.gz restored --exact",
     );
     case.run(0, "diff -r restored converted; test ! -e backups/node-before-the-way-back.copy");
 }
@@ -385,7 +385,7 @@ fn the_copy_is_packed_if_the_data_directory_is_a_link() {
     case.run(0, &script("mkdir disk; mv n disk; ln -s disk/n n;", FORTH));
     assert_converted(&case);
     case.run(0, &script("cp -a disk/n converted; DATA=n/", BACK));
-    case.run(0, "raftlog restore backups/node-before-the-way-back.tar.gz restored; diff -r restored converted");
+    case.run(0, "raftlog restore backups/node-before-the-way-back.tar.gz restored --exact; diff -r restored converted");
 }
 
 #[test]

@@ -156,13 +156,14 @@ fn a_plain_copy_replaces_its_redb_file_only_if_that_is_unchanged() {
     let copy = format!("migrate {REDB_FILE} {FASTLOG} --own-records");
     let unchanged = Node::on_redb("k4");
     unchanged.out(&copy);
-    unchanged.out(CONVERT);
+    let keep = format!("{copy} --in-place");
+    unchanged.out(&keep);
     unchanged.with_store(|store| assert_eq!(store.last_index(), Some(200)));
 
     let changed = Node::on_redb("k4");
     changed.out(&copy);
     changed.write_redb(REDB_FILE, "stable", &[("hard_state", &[5, 1, 3, 0xc6, 1])]);
-    changed.says(CONVERT, REFUSED, &["has changed since it was converted"]);
+    changed.says(&keep, REFUSED, &["has changed since it was converted"]);
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn the_mark_survives_purges_a_copy_and_a_backup() {
     assert_has_later_vote(&node);
     node.out("migrate node copy.fastlog --to fastlog");
     node.assert_has_own_records("copy.fastlog");
-    node.out("backup node node.tar.gz");
+    node.out("backup node node.tar.gz --alone");
     node.remove("node");
     node.out("restore node.tar.gz node");
     assert_has_later_vote(&node);

@@ -15,7 +15,7 @@ pub fn open(path: &Path, layout: Option<&str>) -> Result<(FastLog, GroupNo)> {
 
 /// Opens a FastLog that was converted beside its redb log, which `open` would refuse.
 pub fn open_copy(path: &Path) -> Result<(FastLog, GroupNo)> {
-    let log = FastLog::on_disk(path, &Options::default().beside_other_logs())?;
+    let log = FastLog::on_disk(path, &Options::default().trial())?;
     let (_, group) = log.groups().pop().ok_or("the log has no group")?;
     Ok((log, group))
 }

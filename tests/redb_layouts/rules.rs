@@ -57,7 +57,7 @@ pub fn read_fastlog(dir: &Path) -> BTreeMap<GroupId, Group> {
 
 pub fn read_fastlog_at(path: &Path) -> BTreeMap<GroupId, Group> {
     assert!(path.is_dir(), "no FastLog was written");
-    let log = FastLog::on_disk(path, &Options::default().beside_other_logs()).unwrap();
+    let log = FastLog::on_disk(path, &Options::default().trial()).unwrap();
     let mut groups = BTreeMap::new();
     for (id, group) in log.groups() {
         let state = log.state(group).unwrap();

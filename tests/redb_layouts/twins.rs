@@ -58,7 +58,7 @@ fn convert(case: &Case) -> Value {
 }
 
 fn run(case: &Case, group: &GroupId, steps: impl FnOnce(&FastLog, GroupNo)) {
-    let log = FastLog::on_disk(case.path("log"), &Options::default().beside_other_logs()).unwrap();
+    let log = FastLog::on_disk(case.path("log"), &Options::default().trial()).unwrap();
     steps(&log, log.group(group).unwrap());
     log.close().unwrap();
 }

@@ -491,3 +491,15 @@ fn the_file_of_another_program_is_not_a_damaged_group() {
     run(&[10], &["repair", text(&raft), "--out", text(&out)]);
     assert!(!out.exists());
 }
+
+#[test]
+fn a_change_in_place_takes_no_other_file_with_the_directory() {
+    for change in ["migrate raft --in-place", "compact raft"] {
+        let case = support::case::Case::empty();
+        nodedb(&case.path(""));
+        case.run(0, "echo state > raft/kv.db");
+        case.says(change, 12, &["kv.db"]);
+        case.run(0, "mv raft/kv.db .");
+        case.out(change);
+    }
+}

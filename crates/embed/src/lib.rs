@@ -46,3 +46,5 @@ pub use persisting::Persisting;
 pub use program::Program;
 #[doc(hidden)]
 pub use program::{Grant, Types, Value};
+#[doc(hidden)]
+pub use records::early_commit::EarlyCommit;

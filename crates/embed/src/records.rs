@@ -6,6 +6,7 @@
 //! the raftlog tool do not have the program's types.
 
 pub(crate) mod declarations;
+pub(crate) mod early_commit;
 pub(crate) mod guessed_codec;
 pub(crate) mod keys;
 pub(crate) mod lost;
@@ -19,6 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crate::error::Error;
 use crate::persisting::AwaitedWrite;
 use crate::program::Value;
+use crate::records::early_commit::EarlyCommit;
 use crate::records::keys::Key;
 use crate::records::membership_places::MembershipPlaces;
 use crate::records::newest_entries::NewestEntries;
@@ -52,6 +54,7 @@ pub(crate) struct Records {
     /// Whether the group's note is known to have the mark "opaque", or needs none.
     has_opaque_mark: AtomicBool,
     run: Mutex<Run>,
+    early_commit: Mutex<Option<EarlyCommit>>,
     membership_places: Mutex<MembershipPlaces>,
     newest_entries: Mutex<NewestEntries>,
     newest_write: Mutex<Option<Arc<AwaitedWrite>>>,
@@ -82,6 +85,7 @@ impl Records {
             committed: Mutex::new(committed),
             has_opaque_mark: AtomicBool::new(has_opaque_mark),
             run: Mutex::default(),
+            early_commit: Mutex::default(),
             membership_places: Mutex::default(),
             newest_entries: Mutex::default(),
             newest_write: Mutex::default(),
@@ -106,6 +110,10 @@ impl Records {
 
     pub(crate) fn committed(&self) -> MutexGuard<'_, Option<Value>> {
         self.committed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn early_commit(&self) -> MutexGuard<'_, Option<EarlyCommit>> {
+        self.early_commit.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::format::{GroupNo, Malformed, Sequence, TooLarge};
@@ -292,9 +292,10 @@ pub enum Refusal {
     /// The old build could still start on the redb log from which this log was converted.
     #[error(
         "expected a placeholder at {}, but found the old log. The old build could still start on it, \
-         without the later writes and votes. Stop the node, and run `raftlog migrate {source_log:?} \
-         {fastlog:?} --in-place`. If the FastLog is only a test copy, open it with `trial()`",
-        source_log.display()
+         without the later writes and votes. Stop the node, and {}. If the FastLog is only a test copy, \
+         open it with `trial()`",
+        source_log.display(),
+        step_to_retire(source_log, fastlog)
     )]
     BesideSource {
         /// The redb log.
@@ -345,4 +346,12 @@ impl From<Malformed> for ApplyError {
     fn from(malformed: Malformed) -> Self {
         ApplyError::Malformed(malformed)
     }
+}
+
+/// How the operator takes the `source` of `fastlog` out of use. No placeholder can stand for a directory.
+fn step_to_retire(source: &Path, fastlog: &Path) -> String {
+    if source.is_dir() {
+        return "move the redb files of the groups out of that directory".to_owned();
+    }
+    format!("run `raftlog migrate {source:?} {fastlog:?} --in-place`")
 }

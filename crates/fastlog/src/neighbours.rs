@@ -152,7 +152,9 @@ impl SourceTables {
     /// Whether the file at `path`, or a file in that directory, still has the log.
     fn are_at(&self, vfs: &dyn Vfs, path: &Path) -> bool {
         let files = vfs.list(path).unwrap_or_else(|_| vec![path.to_owned()]);
-        files.iter().take(SOURCE_FILES_MAX).any(|file| self.are_in(vfs, file))
+        let own_locks = OwnLocks::find();
+        let unlocked = files.iter().filter(|file| !own_locks.covers(file));
+        unlocked.take(SOURCE_FILES_MAX).any(|file| self.are_in(vfs, file))
     }
 
     /// A log may have purged all its entries. Without their table, the records are a state machine's.

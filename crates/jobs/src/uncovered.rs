@@ -16,12 +16,11 @@ use crate::store::target::imported::{SUFFIX, export_number};
 use crate::store::{Format, Input, Store, with_suffix};
 use crate::vfs::{FileKind, Fs, parent_of};
 
-/// The endings of configuration files, keys, locks and notes.
-const SETTINGS: [&str; 15] = [
+/// The endings or whole names of configuration files, scripts, keys, locks and notes.
+const SETTINGS: [&str; 18] = [
     "toml", "yaml", "yml", "conf", "cfg", "ini", "env", "pem", "crt", "key", "pid", "lock", "txt",
-    "md", "layout",
+    "md", "layout", "sh", "service", "node-id",
 ];
-const ID_FILE: &str = "node-id";
 
 /// The index at which a group with this `state` begins, or at which an empty one continues, if it is known.
 pub(crate) fn first_index(state: &LogState) -> Option<LogIndex> {
@@ -77,8 +76,8 @@ impl<'s> Surroundings<'s> {
     pub fn could_be_state(&self, root: &Path, file: &Path) -> bool {
         let real = resolved(self.fs, file);
         let is_of_log = real.ancestors().any(|path| self.logs.binary_search(&path.into()).is_ok());
-        let is_setting = file.ends_with(ID_FILE)
-            || file.extension().is_some_and(|ending| SETTINGS.iter().any(|known| ending == *known));
+        let name = file.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+        let is_setting = name.rsplit('.').next().is_some_and(|ending| SETTINGS.contains(&ending));
         let below = file.strip_prefix(root).unwrap_or(file);
         let is_empty = self.fs.metadata(file).is_ok_and(|found| found.size_bytes == 0);
         !is_of_log

@@ -11,7 +11,7 @@ mod write;
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use protobuf::Message;
 use raft::eraftpb::{Entry, HardState, Snapshot};
@@ -29,8 +29,6 @@ use raftlog_store_core::codec::{Flavor, ValueCodec, raft_hard_state};
 pub use raftlog_store_core::formats::embedded::Record;
 pub use switch::{Switch, WritableStorage};
 
-use crate::early_commit::EarlyCommit;
-
 /// See [`LogStore::with_snapshots`].
 type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
 
@@ -39,7 +37,6 @@ type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
 pub struct LogStore {
     group: Group,
     make_snapshot: Option<Arc<MakeSnapshot>>,
-    early_commit: Arc<Mutex<Option<EarlyCommit>>>,
 }
 
 impl LogStore {
@@ -112,7 +109,7 @@ impl fmt::Debug for LogStore {
 
 impl From<Group> for LogStore {
     fn from(group: Group) -> LogStore {
-        LogStore { group, make_snapshot: None, early_commit: Arc::default() }
+        LogStore { group, make_snapshot: None }
     }
 }
 

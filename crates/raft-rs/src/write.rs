@@ -6,8 +6,8 @@ use protobuf::Message;
 use raft::Ready;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 
-use crate::early_commit::EarlyCommit;
 use crate::{Error, LogStore, Persisting, log_id};
+use raftlog_embed::EarlyCommit;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{AppliedAndSynced, Batch, Refusal};
 use raftlog_model::{IndexRange, LogIndex, SharedBytes, SnapshotNote};
@@ -34,7 +34,7 @@ impl LogStore {
     /// # Errors
     /// If the entries do not continue the log, or the log has failed.
     pub fn submit(&self, ready: &Ready) -> Result<Persisting, Error> {
-        *self.early_commit() = None;
+        *self.group.early_commit() = None;
         let snapshot = Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty());
         // A loop may do other work before it waits, and the disk should work meanwhile.
         match self.batch_of_parts(snapshot, ready.entries(), ready.hs())? {
@@ -154,7 +154,7 @@ impl LogStore {
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
         let stored = self.group.raft_state()?.hard;
-        *self.early_commit() = Some(EarlyCommit::Replaced(stored.commit.unwrap_or_default()));
+        *self.group.early_commit() = Some(EarlyCommit::Replaced(stored.commit.unwrap_or_default()));
         self.submit_part(&[], Some(hard))
     }
 
@@ -172,6 +172,7 @@ impl LogStore {
     /// # Errors
     /// If the log begins after the snapshot, or has failed.
     pub fn submit_apply_snapshot(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
+        *self.group.early_commit() = None;
         let mut batch = Batch::new();
         let mark = self.add_applied_snapshot(&mut batch, snapshot)?;
         self.group.submit_held(batch, mark)
@@ -219,7 +220,7 @@ impl LogStore {
         if commit <= self.group.raft_state()?.hard.commit {
             return Ok(None);
         }
-        *self.early_commit() = None;
+        *self.group.early_commit() = None;
         let mut batch = Batch::new();
         self.group.set_commit(&mut batch, commit);
         Ok(Some(batch))

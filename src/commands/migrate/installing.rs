@@ -69,7 +69,9 @@ fn convert(session: &Session, job: &Job, path: &Path, answer: &mut Answer<Migrat
     }
     let mut conversion =
         conversion.with_recorded_state(original.session.fs.as_ref(), &original.opened);
-    if let Some(file) = &job.other_tables_to {
+    if let Some(file) = &job.other_tables_to
+        && !conversion.replaces_split_file(&original.session.fs, &original.opened.description)
+    {
         other_tables::new_file(session, job, file)?;
     }
     if job.is_strict {

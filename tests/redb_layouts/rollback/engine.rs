@@ -112,7 +112,7 @@ impl Program for OwnRaft {
 }
 
 pub fn run_on_engine(design: &Design, fastlog: &Path, history: &History, steps: &[Step]) {
-    let log = FastLog::on_disk(fastlog, &Options::default().beside_other_logs()).unwrap();
+    let log = FastLog::on_disk(fastlog, &Options::default().trial()).unwrap();
     let group = log.group(&history.id()).expect("the group");
     for step in steps {
         let mut batch = Batch::new();

@@ -278,7 +278,12 @@ impl PendingGroups {
     fn follow_tail(&mut self, effect: &Effect, context: &Context) -> Result<(), Refusal> {
         let Effect { group, ref change } = *effect;
         let position = self.position(group, context.tables);
-        let mut replaced = first_removed(change, position);
+        let mut replaced = first_removed(change, GroupPosition { commit: None, ..position });
+        if replaced.is_some() {
+            // A commit index of this batch fails with it.
+            let commit = self.commit_before_batch(group, context.tables).min(position.commit);
+            replaced = first_removed(change, GroupPosition { commit, ..position });
+        }
         if self.may_have_stale_entries
             && let Some(TrackedGroup { pending, .. }) = self.groups.get_mut(group)
             && let Some(index) = pending.stale_from
@@ -298,15 +303,22 @@ impl PendingGroups {
         Ok(())
     }
 
+    /// The commit index that `group` has had before the batch being checked.
+    fn commit_before_batch(&self, group: GroupNo, tables: &Tables) -> Option<LogIndex> {
+        let Some((_, before)) = self.undo.iter().find(|(changed, _)| *changed == group) else {
+            return self.position(group, tables).commit;
+        };
+        before.hard.as_deref().or_else(|| tables.group(group).map(|group| &group.hard))?.commit
+    }
+
     /// Refuses the batch being checked if it raises a commit index to an entry that is still stale.
     #[cold]
     fn refuse_commit_of_stale_entries(&self, tables: &Tables) -> Result<(), Refusal> {
-        for (group, before) in &self.undo {
+        for (group, _) in &self.undo {
             let stale_from = self.groups.get(*group).and_then(|tracked| tracked.pending.stale_from);
             let Some(index) = stale_from else { continue };
-            let hard = before.hard.as_deref().or_else(|| tables.group(*group).map(|it| &it.hard));
             let commit = self.position(*group, tables).commit;
-            if commit >= Some(index) && commit > hard.and_then(|hard| hard.commit) {
+            if commit >= Some(index) && commit > self.commit_before_batch(*group, tables) {
                 return Err(Refusal::StaleEntries { group: *group, index });
             }
         }

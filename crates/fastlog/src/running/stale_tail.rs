@@ -42,21 +42,19 @@ impl Replacements {
     }
 }
 
-/// The first entry that `change` takes from the end of a group at `position`, if it takes any.
+/// The first uncommitted entry that `change` takes from the end of a group at `position`, if it takes any.
 pub(super) fn first_removed(change: &Change, position: GroupPosition) -> Option<LogIndex> {
     let bounds = position.extent.bounds?;
-    let removes_all = match change {
-        Change::Clear => true,
-        Change::Compact { through, .. } => through.index > bounds.last(),
-        _ => false,
+    let mut first = match change {
+        Change::Clear => bounds.first(),
+        Change::Compact { through, .. } if through.index > bounds.last() => bounds.first(),
+        _ => change.first_replaced()?.max(bounds.first()),
     };
-    let first = match position.commit {
-        // Committed entries are right, whatever was to follow them.
-        Some(commit) if removes_all => commit.next()?,
-        None if removes_all => bounds.first(),
-        _ => change.first_replaced()?,
-    };
-    Some(first.max(bounds.first())).filter(|first| *first <= bounds.last())
+    // Committed entries are right, whatever was to follow them.
+    if let Some(commit) = position.commit {
+        first = first.max(commit.next()?);
+    }
+    Some(first).filter(|first| *first <= bounds.last())
 }
 
 /// Where the stale entries begin after `change`, if they have begun at `first` and end at `last`.

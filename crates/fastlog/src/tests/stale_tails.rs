@@ -28,6 +28,14 @@ fn replacement(group: GroupNo) -> Batch {
     append_batch(group, &entries(3, 5, 2))
 }
 
+/// Adds a snapshot of the new leader to `batch`.
+fn installation(mut batch: Batch, group: GroupNo, index: u64) -> Batch {
+    let index = LogIndex(index);
+    let snapshot = SnapshotNote { index, term: Term(2), id: None, note: SharedBytes::default() };
+    batch.install_snapshot(group, &snapshot, AppliedAndSynced::through(index)).expect("fits");
+    batch
+}
+
 #[track_caller]
 fn assert_stale_from(log: &FastLog, group: GroupNo, index: u64) {
     let expected = Refusal::StaleEntries { group, index: LogIndex(index) };
@@ -48,15 +56,15 @@ fn every_failed_removal_of_a_tail_makes_it_stale() {
         batch.clear(group);
         batch
     };
-    let installation = |group| {
-        let index = LogIndex(9);
-        let snapshot =
-            SnapshotNote { index, term: Term(2), id: None, note: SharedBytes::default() };
-        let mut batch = Batch::new();
-        batch.install_snapshot(group, &snapshot, AppliedAndSynced::through(index)).expect("fits");
-        batch
-    };
-    for make in [replacement as fn(GroupNo) -> Batch, truncation, clearing, installation] {
+    let makers = [
+        replacement as fn(GroupNo) -> Batch,
+        truncation,
+        clearing,
+        |group| installation(Batch::new(), group, 9),
+        |group| installation(commit(group, 9), group, 9),
+        |group| installation(Batch::new(), group, 4),
+    ];
+    for make in makers {
         let (_fs, log, group) = after_failure(make);
         assert_stale_from(&log, group, 3);
         log.write(make(group)).expect("the same batch passes");

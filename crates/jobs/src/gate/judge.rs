@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::application::{self, Version};
-use super::{Error, Forgone, Gate, Judged, Replaced, position, procedures, removals, start};
+use super::{
+    Error, Forgone, Gate, Judged, Replaced, other_files, position, procedures, removals, start,
+};
 use crate::change::{Change, Lineage, Node, Preview};
 use crate::event::Observer;
 use crate::migrate::layout_file::confirmed_in;
@@ -91,6 +93,7 @@ impl Gate<'_> {
 
         // Find the losses.
         if change.lineage == Lineage::Derived {
+            other_files::refuse_those_among_logs(self.fs.as_ref(), preview_fs, &before)?;
             judged.forgone = Forgone::by_extent(&before, &report);
             return Ok(judged.conclude(server));
         }

@@ -256,7 +256,9 @@ impl Gate<'_> {
         // The operator has already given up the markers that show how far these groups have come.
         allowed.entries |=
             judged.forgone.has_only_entries_of(&judged.change.groups_that_lose_position);
-        let shared = lease.node().shared_paths_of(&judged.change);
+        let mut shared = lease.node().shared_paths_of(&judged.change);
+        let named = self.real(self.path);
+        shared.retain(|path| Path::new(path) != named);
         // The same consent covers the files of other programs, so the operator must first be told of those.
         if !shared.is_empty() && !allowed.other_files && judged.forgone.other_files.is_empty() {
             return Err(Error::Outside(shared));

@@ -10,9 +10,38 @@ use super::{Error, Gate, Judged};
 use crate::change::{Change, Node, Preview};
 use crate::event::Observer;
 use crate::model::change::Losses;
-use crate::store::Level;
+use crate::node::logs::NodeLogs;
 use crate::store::journal::Recorded;
-use crate::store::node_files::OwnFiles;
+use crate::store::node_files::{OwnFiles, may_hold_state};
+use crate::store::{Format, Level, StoreError};
+use crate::vfs::Fs;
+
+/// A directory with a redb file for each group is replaced as a whole. Refuses that if the node would then, in
+/// the file system `after`, lack another file of that directory.
+pub(super) fn refuse_those_among_logs(
+    fs: &dyn Fs,
+    after: &dyn Fs,
+    before: &NodeLogs,
+) -> Result<(), StoreError> {
+    for log in before.read.iter().filter(|log| log.opened.store.format() == Format::Redb) {
+        let own = log.opened.store.files();
+        let own = BTreeSet::from_iter(own.iter().map(|file| file.path.file_name()));
+        for path in fs.list(log.store()).unwrap_or_default() {
+            let is_taken =
+                !own.contains(&path.file_name()) && after.symlink_metadata(&path).is_err();
+            if is_taken && may_hold_state(fs, &path) {
+                return Err(StoreError::Refused {
+                    path,
+                    what:
+                        "this is no log, but it would leave the node with the directory of the logs"
+                            .to_owned(),
+                    next_step: "move it out of that directory first".to_owned(),
+                });
+            }
+        }
+    }
+    Ok(())
+}
 
 impl Gate<'_> {
     /// Adds to `judged` the paths that may be another program's. `undone` is the change that it reverts.

@@ -3,6 +3,7 @@
 //! No log shows whether they follow from its entries. They may be the node's own keys, or be newer than the
 //! backup, so they need consent even if no entry is lost. A damaged file needs none.
 
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use super::application::Version;
@@ -13,7 +14,7 @@ use crate::node::logs::NodeLogs;
 use crate::state_store::with_progress;
 use crate::store::StoreError;
 use crate::store::embedded::StoreKind;
-use crate::store::open::app_files::{is_damaged_redb, is_same_place, kind_of_store};
+use crate::store::open::app_files::{check_redb_pages, is_same_place, kind_of_store};
 use crate::vfs::Fs;
 
 /// What a restore gives other contents, apart from the log.
@@ -41,7 +42,7 @@ impl Replaced {
         }
         let is_damaged = |file: &Path| {
             faulty.iter().any(|path| is_same_place(fs, path, file))
-                || (kind_of_store(fs, file) == Some(StoreKind::Redb) && is_damaged_redb(fs, file))
+                || (kind_of_store(fs, file) == Some(StoreKind::Redb) && has_fault(fs, file))
         };
         let mut files = change.replaced_files.clone();
         files.retain(|file| !is_damaged(file));
@@ -68,4 +69,10 @@ impl Replaced {
         }
         Ok(())
     }
+}
+
+/// A redb file that raftlog cannot read, as that of a later release, may be intact.
+fn has_fault(fs: &dyn Fs, file: &Path) -> bool {
+    let checked = check_redb_pages(fs, file, &mut |_| ControlFlow::Continue(()));
+    matches!(checked, Err(StoreError::Fault(_)))
 }

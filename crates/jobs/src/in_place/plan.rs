@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::two_logs::is_unused_fastlog;
+use super::two_logs::{SplitFile, is_unused_fastlog};
 use super::{Conversion, TwoLogs, refused};
 use crate::change::{Change, Error, Goal, Installation, Lease, Log, Node};
 use crate::gate::{self, Gate};
@@ -17,6 +17,7 @@ use crate::store::journal::resolved;
 use crate::store::node_files::is_reserved;
 use crate::store::open::app_files::{
     AppFiles, app_files_at, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
+    usual_fastlog,
 };
 use crate::store::open::interrupted_import;
 use crate::store::redb::described::ConfirmedLayout;
@@ -214,8 +215,12 @@ impl Conversion {
             answered_layout,
         };
         if let Some(file) = &self.other_tables_to {
-            migrate::refuse_leftover_state(fs, file)?;
-            Target::check(Arc::clone(gate.fs), file, true)?;
+            if self.replaces_split_file(gate.fs, own) {
+                planned.other_tables = Some(unused_name(fs, &planned.log, ".redb"));
+            } else {
+                migrate::refuse_leftover_state(fs, file)?;
+                Target::check(Arc::clone(gate.fs), file, true)?;
+            }
             if !gate.dry_run {
                 planned.share_scratch_with(fs, file)?;
             }
@@ -236,6 +241,19 @@ impl Conversion {
             planned.retired.push(base);
         }
         Ok(planned)
+    }
+
+    /// Whether the file for the other tables belongs to the unused trial that this conversion of `own` replaces.
+    pub fn replaces_split_file(&self, fs: &Arc<dyn Fs>, own: &Recognised) -> bool {
+        let (Some(file), None) = (&self.other_tables_to, &self.target) else { return false };
+        let trial = TwoLogs { old_log: own.store.clone(), fastlog: usual_fastlog(&own.store) };
+        if !is_trial_of(fs, own, &trial.fastlog) {
+            return false;
+        }
+        match trial.split_file(fs) {
+            SplitFile::Redundant(split) => is_same_place(fs.as_ref(), &split, file),
+            SplitFile::Written | SplitFile::Unknown => false,
+        }
     }
 
     /// Lets the gate reuse the `source` that was copied. For the other formats, it may have been opened

@@ -8,7 +8,8 @@ use crate::model::Severity;
 use crate::store::embedded::StoreKind;
 use crate::store::fastlog::{ANCHOR_FILE, FastLogStore};
 use crate::store::open::app_files::{
-    OldState, app_files_at, has_own_writes, has_run, is_same_place, kind_of_store, namesake,
+    OldFile, OldState, StateMachineIn, app_files_at, has_own_writes, has_run, is_same_place,
+    kind_of_store, namesake,
 };
 use crate::store::open::recognise;
 use crate::store::redb::RedbStore;
@@ -75,7 +76,7 @@ impl TwoLogs {
     /// Whether the application may have run on the FastLog since it left the redb file.
     fn has_run(&self, fs: &Arc<dyn Fs>, open: &OpenOptions) -> bool {
         if is_unused_fastlog(fs, &self.fastlog) {
-            return false;
+            return self.split_file(fs) == SplitFile::Written;
         }
         let files = app_files_at(fs, &self.fastlog, parent_of(&self.fastlog));
         if files.is_none_or(|files| files.old_log.is_some()) || namesake(&self.fastlog).is_some() {
@@ -87,6 +88,40 @@ impl TwoLogs {
         let (Ok(fastlog), Ok(old)) = (fastlog, old) else { return true };
         has_own_writes(&fastlog, &old)
     }
+
+    /// Compares the redb file with the file to which the conversion has copied the state machine.
+    pub(super) fn split_file(&self, fs: &Arc<dyn Fs>) -> SplitFile {
+        let compare = || {
+            let files = app_files_at(fs, &self.fastlog, parent_of(&self.fastlog))?;
+            files.own_split_state()?;
+            let fastlog =
+                FastLogStore::open_watched(fs, &self.fastlog, true, &mut unwatched).ok()?;
+            let old = OldFile::open(fs, &self.old_log, &fastlog, None).ok()?;
+            match old.state_machine(&files).ok()? {
+                StateMachineIn::OldFileInsteadOf(split) => Some(SplitFile::Redundant(split)),
+                StateMachineIn::SplitFile(split) => {
+                    let is_redb = kind_of_store(fs.as_ref(), &split) == Some(StoreKind::Redb);
+                    if is_redb && !old.differs_from(&split).ok()? {
+                        return Some(SplitFile::Redundant(split));
+                    }
+                    Some(SplitFile::Written)
+                }
+                _ => None,
+            }
+        };
+        compare().unwrap_or(SplitFile::Unknown)
+    }
+}
+
+/// What has become of the file to which a conversion has copied the state machine.
+#[derive(PartialEq, Eq)]
+pub(super) enum SplitFile {
+    /// The redb file has the same state, or a later one.
+    Redundant(PathBuf),
+    /// The application has written to it.
+    Written,
+    /// There is none, or nothing shows which file is in use.
+    Unknown,
 }
 
 /// Whether `path` is an intact conversion that no application has opened.

@@ -174,7 +174,10 @@ impl<'f> OldFile<'f> {
     }
 
     /// Whether this file has other data than the file `split`.
-    fn differs_from(&self, split: &Path) -> Result<bool, StoreError> {
+    ///
+    /// # Errors
+    /// If one of them cannot be read.
+    pub fn differs_from(&self, split: &Path) -> Result<bool, StoreError> {
         if kind_of_store(self.fs.as_ref(), split) != Some(StoreKind::Redb) {
             return Ok(false);
         }
