@@ -54,7 +54,7 @@ const ARCHITECTURE: [(&str, Layers); 6] = [
             &["change", "node"],
             &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
             &["state_store"],
-            &["backup"],
+            &["backup", "imported_store"],
             &["source"],
             &["repair"],
             &["rewind", "verify"],

@@ -559,7 +559,9 @@ fn for_consent(
     if forgone.other_files.is_empty() && !forgone.behind_links.is_empty() {
         failure.hints.push(Step::say(changed::links_warning(&forgone.behind_links)));
     }
-    let loses_writes = change.losses.beyond(Losses::OTHER_FILES) != Losses::NONE;
+    let mut beside_log = Losses::OTHER_FILES;
+    beside_log.contents = true;
+    let loses_writes = change.losses.beyond(beside_log) != Losses::NONE;
     if loses_writes && let Some(format) = converts_back {
         let convert = match format {
             Format::Redb => context.on_path("rollback"),

@@ -170,7 +170,7 @@ fn a_log_in_another_format_does_not_remain() {
         "cp old/raft/raft.db data/raft/; raftlog migrate data/raft/raft.db data/raft/wal --to raft-wal
          rm data/raft/raft.db",
     );
-    site.restore("old.tar.zst data");
+    site.restore("old.tar.zst data --allow-loss contents");
     site.assert_same("old", "data");
 }
 

@@ -53,7 +53,7 @@ fn the_files_of_raftlog_and_of_the_operator_are_no_state() {
         0,
         "cd app/raft; cp raft.redb raft.redb.imported.2; cp raft.redb raft.redb.old; touch empty",
     );
-    case.run(0, "cd app/raft; echo 2 | tee node-id app.toml app.log; raftlog inspect raft.redb --layout > raft.layout");
+    case.run(0, "cd app/raft; echo 2 | tee node-id app.toml app.log .env LOCK start.sh; raftlog inspect raft.redb --layout > raft.layout");
     assert_backup(&case, "app/raft", false);
     let report = case.json("verify app/raft");
     assert_eq!(report["result"]["stores"][0]["earlier_entries_uncovered"], true);
@@ -113,4 +113,21 @@ fn files_without_a_log_need_the_journal_too() {
     case.remove("app/raft");
     case.says("backup app b.tar --files-only --exclude *-wal", 3, &["kv.db-wal"]);
     assert_ne!(case.json("verify b.tar")["exit_code"], 0);
+}
+
+#[test]
+fn a_key_that_only_says_where_the_state_ends_is_no_state() {
+    for key in ["snapshot_meta", "last_applied"] {
+        let case = node(6, &[("conf", vec![(key, br#"{"index":5,"term":1}"#.to_vec())])]);
+        assert_backup(&case, "app/raft", false);
+    }
+}
+
+#[test]
+fn a_restore_repeats_that_the_state_is_missing() {
+    let case = node(6, &[]);
+    case.raftlog(3, "backup app/raft b.tar");
+    case.says("restore b.tar new", 3, &["R107"]);
+    case.run(0, "mkdir empty");
+    case.says("restore b.tar empty --in-place", 3, &["R107"]);
 }

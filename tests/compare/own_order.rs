@@ -253,3 +253,12 @@ fn a_base_in_another_order_is_used_if_anything_confirms_it() {
         }
     }
 }
+
+#[test]
+fn a_backup_with_another_order_is_not_of_another_cluster() {
+    let case = LOG.cluster();
+    case.run(0, "echo 1 > n2/node-id; raftlog backup n2 b.tar");
+    let refusal = case.says("restore b.tar n1 --in-place", 12, &["--allow-loss"]);
+    assert!(!refusal.contains("another cluster"), "{refusal}");
+    case.out("restore b.tar n1 --in-place --allow-loss");
+}

@@ -155,10 +155,10 @@ fn the_first_command_runs_on_the_bundled_fixture() {
         result_of(&shell.output().expect("sh runs"))
     };
     let (code, out, err) = run("");
-    assert_eq!((code, err.as_str()), (0, ""), "{out}");
+    assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("350 entries") && out.contains("every field compared: equal"), "{out}");
     assert_eq!(out.lines().nth(2), Some("  note       rollback: works, with `raftlog rollback`"));
-    assert!(out.lines().nth(3).is_some_and(|line| line.contains("placeholder")), "{out}");
+    assert!(err.starts_with("next: ") && err.contains("placeholder"), "{err}");
 
     // The command can be repeated.
     let (code, out, err) = run("--json");

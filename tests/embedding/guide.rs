@@ -94,7 +94,7 @@ fn a_protobuf_log_goes_back_after_an_append_a_vote_and_a_compaction() {
         let log =
             migrate(&support::redb("redb-schema", name), dir.path().join("log"), "fastlog", &[]);
         let last = write_command(&log, Some(Candidate::Id(2)), b"new");
-        let engine = FastLog::on_disk(&log, &Options::default()).unwrap();
+        let engine = FastLog::on_disk(&log, &Options::default().trial()).unwrap();
         let (group, index, mut batch) = (engine.groups()[0].1, LogIndex(50), Batch::new());
         let through = LogId { index, term: engine.term(group, index).unwrap() };
         batch.compact(group, through, AppliedAndSynced::through(index));

@@ -11,7 +11,14 @@ maintain() {
     mkdir "$work/backups"
     for log in "$@"; do
         node=$work/n$((${#nodes[@]} + 1))
-        if [ -d "$log" ]; then cp -a "$log" "$node"; else mkdir "$node"; cp "$log" "$node/raft.redb"; fi
+        if [ -d "$log" ]; then
+            cp -a "$log" "$node"
+        else
+            mkdir "$node"
+            cp "$log" "$node/raft.redb"
+            # A purged log alone is no healthy node.
+            echo state > "$node/snapshot.bin"
+        fi
         nodes+=("$node")
     done
     plan=$(raftlog migrate "$node" "$work/new" --dry-run 2>&1) || true

@@ -494,7 +494,7 @@ fn the_file_of_another_program_is_not_a_damaged_group() {
 
 #[test]
 fn a_change_in_place_takes_no_other_file_with_the_directory() {
-    for change in ["migrate raft --in-place", "compact raft"] {
+    for change in ["migrate raft --in-place", "compact raft --in-place"] {
         let case = support::case::Case::empty();
         nodedb(&case.path(""));
         case.run(0, "echo state > raft/kv.db");

@@ -33,13 +33,14 @@ fn field_case() -> (TempDir, PathBuf) {
     (dir, log)
 }
 
-/// Migrates, verifies, and runs the commands that `migrate` suggests.
+/// Migrates, verifies, and runs the checks that `migrate` suggests.
 fn migrate_and_check(from: &Path, to: &Path, flags: &[&str]) {
     let command = [&["migrate", text(from), text(to)], flags].concat();
     support::succeed(&[&command[..], &["--dry-run"]].concat());
     let (_, next) = support::expect_exit(0, &command);
     support::succeed(&["verify", text(to)]);
-    for (_, command) in next.lines().filter_map(|line| line.split_once("raftlog ")) {
+    let checks = next.lines().filter(|line| !line.contains("--in-place"));
+    for (_, command) in checks.filter_map(|line| line.split_once("raftlog ")) {
         support::succeed(&command.split(' ').collect::<Vec<_>>());
     }
 }

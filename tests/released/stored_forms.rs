@@ -77,7 +77,7 @@ fn a_plain_copy_is_packed_with_every_file() {
         release.shell(0, "mv node stopped; mkdir node");
         release.run(0, "backup node node.tar.gz --from-copy node.copy");
         release.run(0, "verify --strict node.tar.gz");
-        release.run(0, "restore node.tar.gz restored");
+        release.run(0, "restore node.tar.gz restored --exact");
         release.shell(0, "diff -r stopped restored");
         release.assert_reads_as("restored", answer);
     }

@@ -206,10 +206,14 @@ fn a_copy_does_not_change_the_original_through_a_link() {
     let shell = Case::with_two_servers();
     unpack("1-shared-file", &shell.dir);
     shell.run(0, "mkdir v disk && ln -s $PWD/disk v/raft && cp n1/log.redb disk");
-    shell.run(0, "raftlog migrate v --to fastlog --in-place --other-tables-to v/raft/state.redb");
+    let in_place = "--in-place --allow-loss other-files";
+    shell.out(&format!("migrate v {in_place} --other-tables-to v/raft/state.redb"));
     shell.run(0, "raftlog discard v && cp -a v c");
-    shell.run(12, "raftlog migrate c --to redb --in-place --other-tables-from c/raft/state.redb");
-    shell.run(0, "raftlog migrate v --to redb --in-place --other-tables-from v/raft/state.redb");
+    shell.raftlog(
+        12,
+        &format!("migrate c --to redb {in_place} --other-tables-from c/raft/state.redb"),
+    );
+    shell.out(&format!("migrate v --to redb {in_place} --other-tables-from v/raft/state.redb"));
 }
 
 #[test]
@@ -298,7 +302,8 @@ fn neither_a_revert_nor_a_restore_drops_rows_that_no_entry_explains() {
         shell.run(0, &format!("{command} --dry-run"));
 
         put_row(&shell, &file, "local_settings");
-        shell.prints(12, command, "writes that only the node's state file has");
+        let loss = if command == RESTORE { "local_settings" } else { "only the node's state file" };
+        shell.prints(12, command, loss);
         shell.run(0, &format!("{command} --allow-loss entries"));
     }
 }

@@ -43,7 +43,6 @@ pub mod runbook;
 #[doc(hidden)]
 pub mod source;
 mod state_store;
-mod uncovered;
 pub mod verify;
 
 #[doc(no_inline)]

@@ -122,3 +122,24 @@ fn each_file_of_a_node_with_many_groups_loses_its_grant() {
     case.run(0, "mv restored/group-1.redb n1/log.redb");
     assert_grant(&case, "n1", LOG, false);
 }
+
+#[test]
+fn without_a_commit_index_only_a_change_of_the_voters_counts_as_pending() {
+    for (voters, is_granted) in [(&[1, 2, 3][..], false), (&[1, 2, 3, 4], true)] {
+        let log = Log { change: Some((20, voters)), stores_commit: false, ..LOG };
+        let case = backed_up(log);
+        case.out("restore b.tar restored");
+        assert_grant(&case, "restored", log, is_granted);
+    }
+}
+
+#[test]
+fn entries_that_a_restore_has_removed_from_a_majority_are_no_normal_end() {
+    let log = Log { stores_commit: false, is_granted: false, ..LOG };
+    let case = log.cluster(&[20, 20, 23]);
+    case.raftlog(0, ALL);
+    case.run(0, "raftlog backup n1 1.tar");
+    log.write_all(&case, &[23]);
+    case.out("restore 1.tar n1 --in-place --allow-loss");
+    case.says(ALL, 3, &["start only n3"]);
+}

@@ -56,6 +56,13 @@ impl Unpublished<'_> {
             logs => logs.unwrap_or_default(),
         };
         let mut groups = Vec::new();
+        // Beside a later FastLog, the redb file may only be in use for the state machine.
+        let has_later_log = |log: &ReadLog| {
+            log.format() != Format::Redb || log.opened.description.refuse_outdated().is_err()
+        };
+        if logs.read.iter().any(has_later_log) {
+            return Ok(groups);
+        }
         for log in &logs.read {
             let records = records_without_grant(log);
             let Ok(edits) = RecordEdits::of(log.opened.store.as_ref(), log.store(), &records)

@@ -96,6 +96,7 @@ mod source;
 mod special_files;
 mod spool;
 mod state;
+pub(crate) mod uncovered;
 mod unpacked_backup;
 mod verdict;
 mod wrapped;

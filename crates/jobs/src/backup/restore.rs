@@ -144,6 +144,7 @@ fn restore_as(
         }
     };
     read.findings.extend(manifest.verdict.lack().map(|it| it.as_severity(Severity::Warning)));
+    read.findings.extend(manifest.verdict.uncovered());
     if manifest.verdict.has_only_lack() {
         let found = "the files were restored intact, but the backup is INCOMPLETE: it omits state \
             that the node needs, and `verify` cannot detect this in the restored files";

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, Manifest};
 use crate::backup::state::has_removed_entries;
+use crate::backup::uncovered::{Surroundings, needs_state_beside};
 use crate::backup::{begins_as_backup, is_named_as_tar};
 use crate::model::{Code, Finding, Severity};
 use crate::store::fastlog::ANCHOR_FILE;
@@ -16,7 +17,6 @@ use crate::store::journal::resolved;
 use crate::store::node_files::may_hold_state;
 use crate::store::servers::may_be_application;
 use crate::store::{Format, OpenStore, Owner, Store};
-use crate::uncovered::{Surroundings, needs_state_beside};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log may lie in a directory with any number of other files.
@@ -107,7 +107,7 @@ impl Scope {
             };
             let found = format!(
                 "the log is purged of its oldest entries, and this backup {what}, so the node cannot \
-                 start from this backup. Back up a directory that has the state too. Add --alone only \
+                 start from this backup. It needs a backup of a directory that has the state too. Add --alone only \
                  if the state is backed up separately"
             );
             return Some(

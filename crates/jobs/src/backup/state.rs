@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::backup::uncovered;
 use crate::model::{GroupId, LogIndex};
 use crate::store::node_files::{NodeFiles, VOTE, state_names};
 use crate::store::{Recognised, Store};
-use crate::uncovered;
 use crate::vfs::{FileKind, Fs};
 
 /// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft

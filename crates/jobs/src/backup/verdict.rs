@@ -71,7 +71,18 @@ impl Verdict {
         self.findings.iter().map(VerdictFinding::read).find(is_lack)
     }
 
-    /// Whether that is the only error, so that a check of the packed files finds none.
+    /// The warning that the backup has nothing to take the place of the purged entries.
+    pub(super) fn uncovered(&self) -> Option<Finding> {
+        let is_uncovered = |it: &Finding| {
+            it.code == Code::GAP_AFTER_SNAPSHOT
+                && it.severity == Severity::Warning
+                && it.index.is_none()
+                && it.place.is_none()
+        };
+        self.findings.iter().map(VerdictFinding::read).find(is_uncovered)
+    }
+
+    /// Whether [`Verdict::lack`] is the only error, so that a check of the packed files finds none.
     #[doc(hidden)]
     pub fn has_only_lack(&self) -> bool {
         self.errors == 1 && self.not_judged.is_none() && self.lack().is_some()

@@ -1,10 +1,12 @@
 //! Compares two logs at the indexes that both have, to find out whether they share a history.
 
+use crate::decode::order::{Digests, is_encoded_by_each_node};
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{EntryKind, LogIndex, LogState};
+use crate::model::{Entry, EntryKind, LogIndex, LogState};
 use crate::node::Log;
 use crate::node::logs::ReadLog;
 use crate::store::StoreError;
+use crate::store::open::memberships;
 use crate::store::relation::{Match, Pair, Relation, Side, Walk};
 
 /// How a log that leaves a node relates to the log that stays.
@@ -22,6 +24,8 @@ pub(super) struct Overlap {
     pub same_commands: u64,
     /// The commands that differ although they would be equal in one cluster.
     pub other_commands: u64,
+    /// Those of them that differ only in their inner order, as they do after a node has encoded them again.
+    reordered_commands: u64,
 }
 
 impl Overlap {
@@ -42,6 +46,10 @@ impl Overlap {
         let stopped = |_| StoreError::Stopped;
         let mut meter = Meter::start(Phase::Comparing, None, None, observer).map_err(stopped)?;
         let begins_with_cluster = log.first.is_some_and(|first| first.index.0 <= 1);
+        let may_reorder =
+            leaving.opened.description.is_of_application() && is_encoded_by_each_node(&log.state);
+        let dialect = memberships(&log.state, leaving.opened.store.profile()).dialect;
+        let parts = |entry: &Entry| Digests::of(dialect, entry.kind, entry.payload_bytes()).parts;
         let mut overlap = Overlap::default();
         for pair in relation.pairs(Walk::Readable)? {
             let pair = pair?;
@@ -60,7 +68,11 @@ impl Overlap {
             // A leader may replace the last entries of a log, but not all since the cluster began.
             let must_be_equal = is_same_term || (begins_with_cluster && overlap.same_commands == 0);
             overlap.same_commands += u64::from(are_commands && is_equal);
-            overlap.other_commands += u64::from(are_commands && must_be_equal && !is_equal);
+            if are_commands && must_be_equal && !is_equal {
+                overlap.other_commands += 1;
+                let is_reordered = may_reorder && is_same_term && parts(&entry) == parts(&other);
+                overlap.reordered_commands += u64::from(is_reordered);
+            }
         }
         meter.finish(observer).map_err(stopped)?;
         Ok(overlap)
@@ -68,7 +80,8 @@ impl Overlap {
 
     /// Whether the same indexes and terms have different commands. Damage changes only a few entries.
     pub fn is_other_cluster(&self) -> bool {
-        self.other_commands > self.same_commands.max(1)
+        let similar = self.same_commands + self.reordered_commands;
+        self.other_commands - self.reordered_commands > similar.max(1)
     }
 
     /// The entry at which the histories of the logs diverge. Equal last entries show that a

@@ -24,7 +24,7 @@ use crate::store::redb::described::ConfirmedLayout;
 use crate::store::redb::described::own_records::state_with_own_records;
 use crate::store::releases::Releases;
 use crate::store::target::Target;
-use crate::store::target::placeholder::Placeholder;
+use crate::store::target::placeholder::{Placeholder, unfinished_import};
 use crate::store::{
     Format, Input, OpenError, OpenOptions, OpenStore, Recognised, StoreError, unused_name,
     unwatched,
@@ -269,7 +269,8 @@ impl Conversion {
     fn own_outside(&self, own: &Recognised) -> Vec<PathBuf> {
         let fastlog = (own.format == Format::FastLog).then_some(&own.store);
         let new_log = self.target.as_ref().filter(|_| self.request.to != Format::Redb);
-        [fastlog, new_log, self.other_tables_to.as_ref()].into_iter().flatten().cloned().collect()
+        let named = [fastlog, new_log, self.other_tables_to.as_ref()].into_iter().flatten();
+        named.cloned().chain(new_log.map(|log| unfinished_import(log))).collect()
     }
 
     /// The change that installs the files of `planned`, once they are `copied` from the log `own`. Its

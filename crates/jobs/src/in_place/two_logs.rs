@@ -8,8 +8,8 @@ use crate::model::Severity;
 use crate::store::embedded::StoreKind;
 use crate::store::fastlog::{ANCHOR_FILE, FastLogStore};
 use crate::store::open::app_files::{
-    OldFile, OldState, StateMachineIn, app_files_at, has_own_writes, has_run, is_same_place,
-    kind_of_store, namesake,
+    OldFile, OldState, StateMachineIn, Succession, app_files_at, has_own_writes, has_run, is_ahead,
+    is_same_place, kind_of_store, namesake,
 };
 use crate::store::open::recognise;
 use crate::store::redb::RedbStore;
@@ -73,20 +73,29 @@ impl TwoLogs {
         pairs
     }
 
-    /// Whether the application may have run on the FastLog since it left the redb file.
+    /// Whether the application may have run on the FastLog since it left the redb file, or the FastLog has
+    /// writes that the redb file has lost.
     fn has_run(&self, fs: &Arc<dyn Fs>, open: &OpenOptions) -> bool {
-        if is_unused_fastlog(fs, &self.fastlog) {
-            return self.split_file(fs) == SplitFile::Written;
-        }
+        let is_unused = is_unused_fastlog(fs, &self.fastlog);
         let files = app_files_at(fs, &self.fastlog, parent_of(&self.fastlog));
-        if files.is_none_or(|files| files.old_log.is_some()) || namesake(&self.fastlog).is_some() {
+        let is_conversion =
+            files.is_none_or(|files| files.old_log.is_some()) || namesake(&self.fastlog).is_some();
+        if is_conversion && !is_unused {
             return true;
         }
-        // Without a record, the redb file may as well be a copy of the FastLog.
         let fastlog = FastLogStore::open_watched(fs, &self.fastlog, true, &mut unwatched);
         let old = RedbStore::open(fs.as_ref(), &self.old_log, &open.redb, None);
-        let (Ok(fastlog), Ok(old)) = (fastlog, old) else { return true };
-        has_own_writes(&fastlog, &old)
+        let (Ok(fastlog), Ok(old)) = (fastlog, old) else { return is_conversion || !is_unused };
+        if !is_unused {
+            // Without a record, the redb file may as well be a copy of the FastLog.
+            return has_own_writes(&fastlog, &old);
+        }
+        let has_lost_writes = match Succession::of(&old, &fastlog) {
+            Some(Succession::FastLogIsOutdated) => false,
+            Some(Succession::FastLogIsCurrent) => is_ahead(&fastlog, &old).unwrap_or(true),
+            Some(Succession::Diverged) | None => true,
+        };
+        (is_conversion && has_lost_writes) || self.split_file(fs) == SplitFile::Written
     }
 
     /// Compares the redb file with the file to which the conversion has copied the state machine.

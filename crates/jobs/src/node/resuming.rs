@@ -57,7 +57,8 @@ impl Grant {
 
 fn is_changing_members(log: &Log) -> bool {
     let Some(uncommitted) = uncommitted_end(&log.state) else { return false };
-    if log.last_configuration.is_some_and(|index| uncommitted.contains(index)) {
+    let has_last_change = log.last_configuration.is_some_and(|index| uncommitted.contains(index));
+    if has_last_change && (log.state.hard.commit.is_some() || !keeps_voters(log)) {
         return true;
     }
     // Without a commit index, an earlier entry may be uncommitted too. That matters if it removes the leader.
@@ -66,6 +67,18 @@ fn is_changing_members(log: &Log) -> bool {
     };
     let Some(leader) = OldLeader::in_vote(log).and_then(|leader| leader.id) else { return false };
     members.voter_sets().iter().any(|voters| !voters.contains(leader.as_str()))
+}
+
+/// Whether the last change of members has left the voters as they were, as a new learner does. Any leader can
+/// commit that.
+fn keeps_voters(log: &Log) -> bool {
+    let (Some(members), Some(previous)) = (&log.membership, log.earlier.first()) else {
+        return false;
+    };
+    let voters = members.voter_sets();
+    Some(members.since.index) == log.last_configuration
+        && voters.len() == 1
+        && voters == previous.voter_sets()
 }
 
 /// The leader that a stored vote names.

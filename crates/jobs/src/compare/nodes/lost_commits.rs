@@ -192,7 +192,10 @@ fn possible_loss(
             // The leader has not applied these entries, so it has not acknowledged them.
             return None;
         }
-        let (severity, cause) = if !has_state && tail::is_long(store, &verdict.group, tail) {
+        let is_restored = behind.iter().any(|holding| holding.node.is_shortened(&verdict.group));
+        let (severity, cause) = if is_restored {
+            (Severity::Warning, "after a restore or a repair has removed entries")
+        } else if !has_state && tail::is_long(store, &verdict.group, tail) {
             (Severity::Warning, "which is more than a stop usually leaves")
         } else {
             (Severity::Info, "as is normal after a stop")

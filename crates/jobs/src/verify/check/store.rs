@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Check;
+use crate::backup::uncovered::is_uncovered;
 use crate::event::Event;
 use crate::migrate::{RealTargets, is_rollback_ready, notes_about_unknown_rows};
 use crate::model::remedy::{Loss, Procedure};
@@ -16,7 +17,6 @@ use crate::store::open::{Opener, check_missing_fastlog, check_old_log, snapshot_
 use crate::store::redb::described::own_records::has_own_records;
 use crate::store::servers::Advisor;
 use crate::store::{Format, Found, Input, Level, OpenError, OpenStore, place_of};
-use crate::uncovered::is_uncovered;
 use crate::verify::{
     Answer, Error, Location, Outcome, Problem, Report, Sizes, Start, access, read,
 };

@@ -17,10 +17,11 @@ use crate::formats::redb::other_tables::keys::{
     applied, is_key_of_raftlog, names_applied, other_keys,
 };
 use crate::formats::redb::words::{Topic, Words, boundary_of, parts_of_key, plain};
-use raftlog_model::{LogIndex, LogState, StableValue};
+use raftlog_model::{LogIndex, LogState};
 
 /// A shorter value under the name of a snapshot is only a counter or a setting.
 const SNAPSHOT_BYTES_MIN: usize = 9;
+const SETTING_BYTES_MAX: usize = 64;
 
 /// The keys of one group that hold its state machine, a snapshot of it, or its applied index.
 pub struct StateKeys<'s> {
@@ -106,7 +107,6 @@ impl<'s> StateKeys<'s> {
 /// Whether the group with this `state` has a key beside its records that is too long for a setting, and has
 /// no name of an id or a version. It may be a state machine in an encoding that raftlog cannot read.
 pub fn has_long_unknown_key(state: &LogState) -> bool {
-    const SETTING_BYTES_MAX: usize = 64;
     other_keys(state).into_iter().any(|key| {
         value_of(state, key).len() > SETTING_BYTES_MAX
             && !parts_of_key(key).any(|name| name.names_identity())
@@ -129,11 +129,17 @@ pub fn application_keys(state: &LogState) -> Vec<&[u8]> {
 
 /// Whether any key of the group with this `state` could be a state machine or a snapshot.
 pub fn may_have_state_in_keys(state: &LogState) -> bool {
-    let is_snapshot = |(key, value): (&Vec<u8>, &StableValue)| {
-        boundary_of(key) == Some(Topic::Snapshot) && value.bytes.len() >= SNAPSHOT_BYTES_MIN
+    let is_snapshot = |key: &[u8]| boundary_of(key) == Some(Topic::Snapshot);
+    let is_position = |key: &[u8]| {
+        let len = value_of(state, key).len();
+        let describes_snapshot = parts_of_key(key).any(|name| name.names_snapshot_metadata());
+        (boundary_of(key).is_some() && len < SNAPSHOT_BYTES_MIN)
+            || (len <= SETTING_BYTES_MAX && (describes_snapshot || names_applied(&plain(key))))
     };
     let is_identity = |key: &[u8]| parts_of_key(key).any(|name| name.names_identity());
-    state.stable.iter().any(is_snapshot) || !application_keys(state).into_iter().all(is_identity)
+    let snapshots = state.stable.keys().map(Vec::as_slice).filter(|key| is_snapshot(key));
+    let others = application_keys(state).into_iter().filter(|key| !is_identity(key));
+    !snapshots.chain(others).all(is_position)
 }
 
 /// The last index that was purged when the group with this `state` was in redb, or 0.
