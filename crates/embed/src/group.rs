@@ -13,7 +13,7 @@ use crate::group::shared::SharedLog;
 use crate::records::Records;
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Durability};
-use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal};
+use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Position, PositionWatch, Refusal};
 use raftlog_model::{
     Entry, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
 };
@@ -26,18 +26,21 @@ pub struct Group {
     log: Arc<SharedLog>,
     number: GroupNo,
     records: Arc<Records>,
+    position: PositionWatch,
     /// The state of a group that the log does not have yet, while its first batch is being built.
     draft: Option<Arc<LogState>>,
 }
 
 impl Group {
     pub(crate) fn new(log: Arc<SharedLog>, number: GroupNo, records: Arc<Records>) -> Group {
-        Group { log, number, records, draft: None }
+        let position = log.engine.watch_position(number);
+        Group { log, number, records, position, draft: None }
     }
 
     /// A handle that only serves to build the batch which creates the group with this `state`.
     pub(crate) fn draft(&self, state: LogState) -> Group {
-        Group { draft: Some(Arc::new(state)), ..self.clone() }
+        let position = PositionWatch::of_draft(&state);
+        Group { position, draft: Some(Arc::new(state)), ..self.clone() }
     }
 
     /// The log that the group is in.
@@ -77,8 +80,9 @@ impl Group {
 
     /// The indexes of the entries. Unlike [`Group::state`], this copies no keys.
     #[doc(hidden)]
+    #[inline]
     pub fn bounds(&self) -> Option<IndexRange> {
-        self.engine().raft_state(self.number)?.bounds
+        self.position.position()?.bounds
     }
 
     /// Like [`Group::state`]. A group that was removed must not look like one that has never voted.
@@ -90,15 +94,20 @@ impl Group {
         Ok(self.engine().state(self.number).ok_or(Refusal::UnknownGroup { group: self.number })?)
     }
 
-    /// Like [`Group::known_state`], for the calls that a node makes for each entry. The result may lack the
-    /// stable keys, the schema and the note.
+    /// Where the log begins and ends. It is empty if the group was removed.
     #[doc(hidden)]
-    pub fn raft_state(&self) -> Result<LogState, Error> {
-        if self.draft.is_some() {
-            return self.known_state();
-        }
-        let state = self.engine().raft_state(self.number);
-        Ok(state.ok_or(Refusal::UnknownGroup { group: self.number })?)
+    #[inline]
+    pub fn position(&self) -> Position {
+        self.position.position().unwrap_or_default()
+    }
+
+    /// A group that was removed must not look like one that has never voted.
+    #[doc(hidden)]
+    #[inline]
+    pub fn hard_state(&self) -> Result<HardState, Error> {
+        self.position
+            .hard_state()
+            .ok_or_else(|| Refusal::UnknownGroup { group: self.number }.into())
     }
 
     /// A record in the program's codec. The vote never needs the disk.

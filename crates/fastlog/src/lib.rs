@@ -106,6 +106,8 @@ pub use reports::{Purged, RecoveryReport, TornTail};
 pub use running::ticket::{Reaching, Ticket};
 pub use support::watermarks::{OpNo, Watermarks};
 pub use tables::batch::{AppliedAndSynced, Batch};
+#[doc(hidden)]
+pub use tables::positions::{Position, PositionWatch};
 
 /// Makes `cargo test` compile and run the examples in README.md.
 #[cfg(doctest)]

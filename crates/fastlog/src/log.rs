@@ -25,6 +25,7 @@ use crate::running::watchers::Watcher;
 use crate::support::threads::{Mutex, lock};
 use crate::support::watermarks::{OpNo, Watermarks};
 use crate::tables::batch::Batch;
+use crate::tables::positions::PositionWatch;
 use raftlog_model::{Entry, GroupId, HardState, IndexRange, LogIndex, LogState, SharedBytes, Term};
 
 /// A log for many Raft groups in one directory. Share it by reference or in an `Arc`; all methods
@@ -316,10 +317,11 @@ impl FastLog {
         Some(state)
     }
 
-    /// [`FastLog::state`] without the stable keys, the schema and the note, whose copies take time.
+    /// The parts of [`FastLog::state`] that a node needs for each entry. The group need not exist yet.
     #[doc(hidden)]
-    pub fn raft_state(&self, group: GroupNo) -> Option<LogState> {
-        Some(self.core.state().tables.group(group)?.raft_state())
+    pub fn watch_position(&self, group: GroupNo) -> PositionWatch {
+        let tables = &mut self.core.state().tables;
+        tables.positions.watch(group, &tables.groups)
     }
 
     /// The range of a group's entries; `None` if there are none.

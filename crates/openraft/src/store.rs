@@ -267,7 +267,7 @@ impl<T: Types, K: Codec> Store<T, K> {
         entries: impl IntoIterator<Item = T::Entry>,
     ) -> Result<NewRows, Error> {
         let group = &self.group;
-        let purged = group.raft_state()?.compacted;
+        let purged = group.position().compacted;
         let mut rows = Vec::new();
         let mut last_id = None;
         for entry in entries {

@@ -5,7 +5,8 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::{Error, LogStore, decode, decode_known, log_id};
-use raftlog_model::{Candidate, IndexRange, LogIndex, LogState, Term};
+use raftlog_fastlog::Position;
+use raftlog_model::{Candidate, IndexRange, LogIndex, Term};
 use raftlog_store_core::formats::embedded::Record;
 
 /// Up to this many entries, setting up a stream costs more than taking them all from memory.
@@ -41,7 +42,7 @@ impl LogStore {
     }
 
     pub(crate) fn hard_state(&self) -> Result<HardState, Error> {
-        let stored = self.group.raft_state()?.hard;
+        let stored = self.group.hard_state()?;
         let mut hard = HardState::default();
         // A vote from another term no longer counts, and raft-rs uses 0 for no vote.
         let vote = stored.vote.filter(|vote| vote.term.is_none() || vote.term == stored.term);
@@ -61,13 +62,15 @@ impl LogStore {
 
     /// The index before the first entry that raft-rs may read, and its term. This is usually the last
     /// compacted entry, but a log from redb may not record that entry.
+    #[inline]
     pub(crate) fn base(&self) -> (u64, Option<Term>) {
-        self.base_in(&self.group.raft_state().unwrap_or_default())
+        self.base_at(&self.group.position())
     }
 
-    fn base_in(&self, state: &LogState) -> (u64, Option<Term>) {
-        let covered = state.compacted.or(state.snapshot_id()).unwrap_or(log_id(0, 0));
-        match state.bounds.map(IndexRange::first) {
+    #[inline]
+    fn base_at(&self, position: &Position) -> (u64, Option<Term>) {
+        let covered = position.compacted.or(position.snapshot).unwrap_or(log_id(0, 0));
+        match position.bounds.map(IndexRange::first) {
             // The log is complete.
             Some(LogIndex(1)) => (0, Some(Term(0))),
             // A snapshot covers the first entry, so that entry can serve as the base.
@@ -122,12 +125,12 @@ impl Storage for LogStore {
         max_size: impl Into<Option<u64>>,
         _context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
-        let state = self.group.raft_state().unwrap_or_default();
-        let (base, _) = self.base_in(&state);
+        let position = self.group.position();
+        let (base, _) = self.base_at(&position);
         if low <= base {
             return Err(StorageError::Compacted.into());
         }
-        let last = state.bounds.map_or(base, |bounds| bounds.last().0);
+        let last = position.bounds.map_or(base, |bounds| bounds.last().0);
         if high > last.saturating_add(1) {
             return Err(StorageError::Unavailable.into());
         }
@@ -154,8 +157,10 @@ impl Storage for LogStore {
         Ok(entries)
     }
 
+    #[inline]
     fn term(&self, index: u64) -> raft::Result<u64> {
-        if let Some(term) = self.group.engine().term(self.group.number(), LogIndex(index)) {
+        let stored = || self.group.engine().term(self.group.number(), LogIndex(index));
+        if let Some(term) = self.group.position().recent_term(LogIndex(index)).or_else(stored) {
             return Ok(term.0);
         }
         match self.base() {
@@ -165,10 +170,12 @@ impl Storage for LogStore {
         }
     }
 
+    #[inline]
     fn first_index(&self) -> raft::Result<u64> {
         Ok(self.base().0.saturating_add(1))
     }
 
+    #[inline]
     fn last_index(&self) -> raft::Result<u64> {
         Ok(self.group.bounds().map_or_else(|| self.base().0, |bounds| bounds.last().0))
     }

@@ -111,7 +111,7 @@ impl LogStore {
         batch: &mut Batch,
         hard_state: &HardState,
     ) -> Result<Ack, Error> {
-        let old = self.group.raft_state()?.hard;
+        let old = self.group.hard_state()?;
         let new = raft_hard_state(hard_state.term, hard_state.vote, Some(hard_state.commit));
         let has_new_vote = old.term != new.term || old.vote != new.vote;
         if has_new_vote || new.commit < old.commit {
@@ -153,7 +153,7 @@ impl LogStore {
     /// # Errors
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
-        let stored = self.group.raft_state()?.hard;
+        let stored = self.group.hard_state()?;
         *self.group.early_commit() = Some(EarlyCommit::Replaced(stored.commit.unwrap_or_default()));
         self.submit_part(&[], Some(hard))
     }
@@ -217,7 +217,7 @@ impl LogStore {
 
     fn commit_batch(&self, index: u64) -> Result<Option<Batch>, Error> {
         let commit = Some(LogIndex(index));
-        if commit <= self.group.raft_state()?.hard.commit {
+        if commit <= self.group.hard_state()?.commit {
             return Ok(None);
         }
         *self.group.early_commit() = None;

@@ -181,12 +181,12 @@ impl Group {
         committed: Option<Value>,
         is_in_log: bool,
     ) -> Result<(), Error> {
-        let state = self.raft_state()?;
+        let stored = self.hard_state()?.commit;
         let index = committed.as_ref().map(|value| value.id.index);
         // This also holds if nothing is committed.
-        let is_purged = index <= state.compacted.map(|id| id.index);
+        let is_purged = index <= self.position().compacted.map(|id| id.index);
         let can_be_stored = is_in_log || is_purged;
-        if can_be_stored && index != state.hard.commit {
+        if can_be_stored && index != stored {
             batch.commit_index(self.number, index);
         }
 
@@ -195,7 +195,7 @@ impl Group {
         // it. And if the leader resumes after a rollback, the old store needs the whole id.
         let is_changing_members = self.resume_rule().is_some_and(ResumeRule::is_changing_members);
         let is_synced_anyway = is_changing_members || self.log.settings.syncs_commits;
-        let has_fallen = index < state.hard.commit;
+        let has_fallen = index < stored;
         let needs_key = is_purged || (is_in_log && (is_synced_anyway || has_fallen));
         if needs_key {
             self.write_committed_key(batch, committed.as_ref())?;

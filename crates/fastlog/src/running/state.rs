@@ -324,6 +324,7 @@ impl State {
         if self.tables.edits.is_some() {
             self.cache.follow_edits(&mut self.tables);
         }
+        self.tables.positions.publish(&self.tables.groups);
         applied.map_err(|_| self.syncs.apply_failed())
     }
 

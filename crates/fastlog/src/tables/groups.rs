@@ -27,6 +27,7 @@ use crate::tables::groups::base::LatestBase;
 pub(crate) use crate::tables::groups::group::Group;
 use crate::tables::index::Span;
 use crate::tables::live_bytes::LiveBytes;
+use crate::tables::positions::Positions;
 use raftlog_model::{Fault, GroupId, IndexRange, LogIndex};
 
 /// The format that introduced copies of entries, and bases in parts.
@@ -44,6 +45,7 @@ pub(crate) struct Tables {
     pub(crate) edits: Option<Vec<Edit>>,
     pub(crate) groups: GroupMap<Group>,
     pub(crate) names: BTreeMap<GroupId, GroupNo>,
+    pub(crate) positions: Positions,
     /// The segments that the replay does not read.
     removed: Removed,
     /// Whether the state is complete, that is, replayed from the first record or from a base. If
@@ -85,6 +87,7 @@ impl Tables {
             edits: None,
             groups: GroupMap::default(),
             names: BTreeMap::new(),
+            positions: Positions::default(),
             removed,
             is_complete: false,
             has_skipped_damage: false,

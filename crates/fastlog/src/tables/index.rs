@@ -19,13 +19,15 @@ use crate::format::SegmentNo;
 use crate::tables::index::chunk::CHUNK_SPANS;
 pub(crate) use crate::tables::index::chunk::{BETWEEN_SPANS_BYTES, Chunk, Stretch, record_bytes};
 pub(crate) use crate::tables::index::span::{Shape, Span, spans_of};
-use raftlog_model::{IndexRange, LogIndex};
+use raftlog_model::{IndexRange, LogIndex, Term};
 
 /// The index of one group.
 #[derive(Default)]
 pub(crate) struct EntryIndex {
     /// In the order of their entries. After damage, there may be holes between the chunks.
     chunks: VecDeque<ListedChunk>,
+    /// The entries that were pushed last, as far as they have one term. Some may be compacted.
+    newest: Option<(IndexRange, Term)>,
 }
 
 struct ListedChunk {
@@ -37,6 +39,15 @@ struct ListedChunk {
 impl EntryIndex {
     /// Adds entries whose indexes are higher than all existing ones.
     pub(crate) fn push(&mut self, span: &Span) {
+        let term = span.shape.term;
+        let mut newest = span.range;
+        if let Some((earlier, earlier_term)) = self.newest
+            && earlier_term == term
+            && earlier.last().next() == Some(newest.first())
+        {
+            newest = IndexRange::new(earlier.first(), newest.last()).unwrap_or(newest);
+        }
+        self.newest = Some((newest, term));
         match self.chunks.back_mut() {
             Some(last) if last.chunk.has_room(span) => Arc::make_mut(&mut last.chunk).push(span),
             _ => {
@@ -46,6 +57,10 @@ impl EntryIndex {
                 self.chunks.push_back(ListedChunk { first, chunk: Arc::new(chunk) });
             }
         }
+    }
+
+    pub(super) fn newest_of_one_term(&self) -> Option<(IndexRange, Term)> {
+        self.newest
     }
 
     /// Like [`EntryIndex::push`]. Returns what the span adds to [`EntryIndex::live_bytes`].
@@ -58,6 +73,7 @@ impl EntryIndex {
 
     /// Removes all entries from `first_removed` on.
     pub(crate) fn truncate(&mut self, first_removed: LogIndex) {
+        self.newest = None;
         let kept_chunks = self.chunks.partition_point(|listed| listed.first < first_removed);
         self.chunks.truncate(kept_chunks);
         if let Some(last) = self.chunks.back_mut()
@@ -76,7 +92,8 @@ impl EntryIndex {
         let before = range.first().previous().unwrap_or(range.first());
         let begin = self.position_reaching(before);
         let end = self.chunks.partition_point(|listed| listed.first <= range.last()).max(begin);
-        let mut rebuilt = EntryIndex { chunks: self.chunks.drain(begin..end).collect() };
+        let mut rebuilt =
+            EntryIndex { chunks: self.chunks.drain(begin..end).collect(), newest: None };
         let chunk_with_later_entries = match rebuilt.chunks.back() {
             Some(last) if last.chunk.last > range.last() => Some(Arc::clone(&last.chunk)),
             _ => None,

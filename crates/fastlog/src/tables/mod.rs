@@ -6,6 +6,7 @@
 //! | `batch` | the operations that a caller writes, and the check that they fit their groups |
 //! | `groups` | `Tables`, the state of all groups, and how each record changes it |
 //! | `index` | for one group, the frame and the offset of each entry |
+//! | `positions` | the ends of a group's log, for readers that do not take the lock |
 //! | `live_bytes` | how many bytes the live entries take in each segment and in each group |
 //! | `base_bytes` | how many bytes a group takes in a base, which repeats the state of all groups |
 
@@ -14,3 +15,4 @@ pub(crate) mod batch;
 pub(crate) mod groups;
 pub(crate) mod index;
 mod live_bytes;
+pub(crate) mod positions;

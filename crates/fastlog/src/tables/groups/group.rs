@@ -58,20 +58,20 @@ impl Group {
     /// Everything but the entries. The stable keys are returned separately, so that the caller can
     /// copy them outside the lock.
     pub(crate) fn state(&self) -> (LogState, Arc<StableMap>) {
-        let state =
-            LogState { schema: self.schema.clone(), note: self.note.clone(), ..self.raft_state() };
-        (state, Arc::clone(&self.stable))
-    }
-
-    /// The part of [`Group::state`] that Raft defines.
-    pub(crate) fn raft_state(&self) -> LogState {
-        LogState {
+        let state = LogState {
             hard: self.hard.clone(),
             compacted: self.compacted,
             snapshot: self.snapshot.clone(),
             bounds: self.bounds,
+            schema: self.schema.clone(),
+            note: self.note.clone(),
             ..LogState::default()
-        }
+        };
+        (state, Arc::clone(&self.stable))
+    }
+
+    pub(crate) fn snapshot_id(&self) -> Option<LogId> {
+        self.snapshot.as_ref().map(|snapshot| LogId { index: snapshot.index, term: snapshot.term })
     }
 
     /// A copy with an empty index.

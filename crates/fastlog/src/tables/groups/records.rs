@@ -37,6 +37,7 @@ impl Tables {
             self.note_edits(&record);
         }
         let number = record.group;
+        self.positions.record_change(number);
         match &record.op {
             Op::Entries(entries) => self.append_record(place, number, entries),
             // These two are frequent, and do not change the size of a base.

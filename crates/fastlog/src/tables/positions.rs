@@ -1,0 +1,111 @@
+//! Lets the owner of a group read its position without the lock of the whole log.
+//!
+//! A Raft library asks for the ends of its log dozens of times for each entry. The tables update a watched
+//! position after each batch, so it never differs from what other reads see, whoever has written the batch.
+
+use std::sync::Arc;
+
+use crate::format::GroupNo;
+use crate::support::group_map::GroupMap;
+use crate::support::threads::{Mutex, lock};
+use crate::tables::groups::Group;
+use raftlog_model::{HardState, IndexRange, LogId, LogIndex, LogState, Term};
+
+/// Where the log of a group begins and ends. The fields are those of [`LogState`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// The indexes of the entries.
+    pub bounds: Option<IndexRange>,
+    /// The last compacted entry.
+    pub compacted: Option<LogId>,
+    /// The last entry of the snapshot.
+    pub snapshot: Option<LogId>,
+    /// Some of the newest entries, and the term that they all have.
+    newest: Option<(IndexRange, Term)>,
+}
+
+impl Position {
+    /// The term of an entry, if it is among the newest. Otherwise only the log knows.
+    #[inline]
+    pub fn recent_term(&self, index: LogIndex) -> Option<Term> {
+        let (range, term) = self.newest?;
+        (range.contains(index) && self.bounds?.contains(index)).then_some(term)
+    }
+}
+
+struct Watched {
+    position: Position,
+    hard: HardState,
+}
+
+/// The current position and HardState of a group. Both are `None` unless the group exists.
+#[derive(Clone, Default)]
+pub struct PositionWatch(Arc<Mutex<Option<Watched>>>);
+
+impl PositionWatch {
+    /// For a group that is yet to be created with this `state`. It never changes.
+    pub fn of_draft(state: &LogState) -> PositionWatch {
+        let LogState { bounds, compacted, .. } = *state;
+        let position = Position { bounds, compacted, snapshot: state.snapshot_id(), newest: None };
+        PositionWatch(Arc::new(Mutex::new(Some(Watched { position, hard: state.hard.clone() }))))
+    }
+
+    /// Where the log of the group begins and ends.
+    #[inline]
+    pub fn position(&self) -> Option<Position> {
+        lock(&self.0).as_ref().map(|watched| watched.position)
+    }
+
+    /// The term, the vote and the commit index.
+    #[inline]
+    pub fn hard_state(&self) -> Option<HardState> {
+        lock(&self.0).as_ref().map(|watched| watched.hard.clone())
+    }
+
+    fn update(&self, group: Option<&Group>) {
+        *lock(&self.0) = group.map(|group| Watched {
+            position: Position {
+                bounds: group.bounds,
+                compacted: group.compacted,
+                snapshot: group.snapshot_id(),
+                newest: group.entries.newest_of_one_term(),
+            },
+            hard: group.hard.clone(),
+        });
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Positions {
+    watches: GroupMap<PositionWatch>,
+    /// The groups that the current batch has changed.
+    changed: Vec<GroupNo>,
+}
+
+impl Positions {
+    pub(crate) fn watch(&mut self, number: GroupNo, groups: &GroupMap<Group>) -> PositionWatch {
+        let watch = self.watches.get_or_default(number);
+        watch.update(groups.get(number));
+        watch.clone()
+    }
+
+    #[inline]
+    pub(super) fn record_change(&mut self, number: GroupNo) {
+        if self.watches.len() > 0 && self.changed.last() != Some(&number) {
+            self.changed.push(number);
+        }
+    }
+
+    /// Shows the changes of a whole batch.
+    #[inline]
+    pub(crate) fn publish(&mut self, groups: &GroupMap<Group>) {
+        while let Some(number) = self.changed.pop() {
+            let Some(watch) = self.watches.get(number) else { continue };
+            let group = groups.get(number);
+            watch.update(group);
+            if group.is_none() {
+                self.watches.remove(number);
+            }
+        }
+    }
+}
