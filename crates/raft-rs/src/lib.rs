@@ -4,6 +4,7 @@
 mod beside;
 mod create;
 mod early_commit;
+mod entries;
 mod own_snapshot;
 mod read;
 mod switch;

@@ -27,7 +27,11 @@ impl LogStore {
     }
 
     /// Decodes `bytes`. An error calls them `what`.
-    fn decoded<M: Message + Default>(&self, what: &str, bytes: &[u8]) -> Result<M, Error> {
+    pub(crate) fn decoded<M: Message + Default>(
+        &self,
+        what: &str,
+        bytes: &[u8],
+    ) -> Result<M, Error> {
         decode(bytes)
             .map_err(|why| self.group.codec_error(&format!("{what} does not decode: {why}")))
     }
@@ -141,14 +145,14 @@ impl Storage for LogStore {
         let mut size = 0;
         let mut entries: Vec<Entry> = Vec::new();
         for stored in self.stored_entries(range) {
-            let entry = stored.map_err(|error| self.unreadable(low, error))?;
-            let row = self.group.row(&entry).map_err(failed)?;
-            size += row.len() as u64;
+            let stored = stored.map_err(|error| self.unreadable(low, error))?;
+            let (entry, row_bytes) = self.entry_of(&stored).map_err(failed)?;
+            size += row_bytes;
             // raft-rs wants at least one entry, however large it is.
             if size > limit && !entries.is_empty() {
                 break;
             }
-            entries.push(self.decoded("an entry", &row).map_err(failed)?);
+            entries.push(entry);
         }
         // A compaction may have removed the first entries since the check above.
         if entries.first().is_none_or(|first| first.index != low) {

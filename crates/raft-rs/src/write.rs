@@ -93,17 +93,6 @@ impl LogStore {
         self.group.set_record(batch, Record::Members, &members)
     }
 
-    fn add_entries(&self, batch: &mut Batch, entries: &[Entry]) -> Result<(), Error> {
-        if entries.is_empty() {
-            return Ok(());
-        }
-        let mut rows = Vec::with_capacity(entries.len());
-        for entry in entries {
-            rows.push((log_id(entry.index, entry.term), self.encoded(entry)?));
-        }
-        self.group.append(batch, rows)
-    }
-
     /// Returns the stage that the batch must reach. A new term or vote needs a sync. By default, a commit
     /// index does not.
     pub(crate) fn add_hard_state(

@@ -250,13 +250,21 @@ impl Payload {
     /// # Errors
     /// When the format cannot store one of the entries. Nothing is added in that case.
     pub fn entries(&mut self, group: GroupNo, entries: &[Entry]) -> Result<(), TooLarge> {
+        self.any_entries(group, entries)
+    }
+
+    pub(crate) fn any_entries(
+        &mut self,
+        group: GroupNo,
+        entries: &[impl AsEntryRef],
+    ) -> Result<(), TooLarge> {
         let content_bytes = self.reserve(entries)?;
         let mut rest = entries;
         while let Some(first) = rest.first() {
             let room = FRAME_PAYLOAD_TARGET.saturating_sub(self.open_frame());
             let count = if content_bytes <= room { rest.len() } else { count_fitting(rest, room) };
             let (now, later) = rest.split_at(count);
-            self.record(ENTRIES, group, |out| put_entries(out, first.index, now));
+            self.record(ENTRIES, group, |out| put_entries(out, first.as_entry_ref().index, now));
             rest = later;
         }
         Ok(())

@@ -61,9 +61,9 @@ pub(crate) fn len_of(bytes: &Option<SharedBytes>) -> usize {
 
 /// How many of `entries` to put into a frame that has room for `room` bytes: at least one, even if
 /// there is not enough room for it. `entries` must not be empty.
-pub(super) fn count_fitting(entries: &[Entry], room: usize) -> usize {
+pub(super) fn count_fitting<E: AsEntryRef>(entries: &[E], room: usize) -> usize {
     let mut bytes = 0usize;
-    let fits = |entry: &&Entry| {
+    let fits = |entry: &&E| {
         bytes = bytes.saturating_add(content_len(*entry));
         bytes <= room
     };

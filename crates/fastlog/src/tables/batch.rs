@@ -14,12 +14,13 @@ mod extent;
 use std::sync::Arc;
 
 use crate::error::Refusal;
-use crate::format::{GroupNo, Payload, check_candidate, check_snapshot, len_of};
+use crate::format::{GroupNo, Payload, check_candidate, check_snapshot};
 use crate::tables::base_bytes::{key_bytes, name_bytes, snapshot_bytes};
 pub(crate) use crate::tables::batch::deferred::{Deferred, DeferredOp, UNKNOWN_TERM};
 pub(crate) use crate::tables::batch::extent::GroupExtent;
 use raftlog_model::{
-    Entry, GroupId, HardState, IndexRange, LogId, LogIndex, SnapshotNote, StableValue, Term, Vote,
+    AsEntryRef, Entry, EntryRef, GroupId, HardState, IndexRange, LogId, LogIndex, SnapshotNote,
+    StableValue, Term, Vote,
 };
 
 /// The most that a record of a hard state or a snapshot takes in a frame of its own, without its
@@ -241,19 +242,44 @@ impl Batch {
     /// `NotConsecutive`, or `TooLarge` for an entry that the format cannot hold. The batch is left
     /// unchanged.
     pub fn append(&mut self, group: GroupNo, entries: &[Entry]) -> Result<(), Refusal> {
+        self.append_any(group, entries)
+    }
+
+    /// Like [`Batch::append`], for entries that borrow their bytes.
+    ///
+    /// # Errors
+    /// As [`Batch::append`].
+    #[doc(hidden)]
+    pub fn append_borrowed(
+        &mut self,
+        group: GroupNo,
+        entries: &[EntryRef<'_>],
+    ) -> Result<(), Refusal> {
+        self.append_any(group, entries)
+    }
+
+    #[inline(always)]
+    fn append_any<E: AsEntryRef>(&mut self, group: GroupNo, entries: &[E]) -> Result<(), Refusal> {
+        let index_of = |entry: &E| entry.as_entry_ref().index;
         let Some(first) = entries.first() else { return Ok(()) };
         let last = entries.last().unwrap_or(first);
         for pair in entries.windows(2) {
             if let [before, after] = pair
-                && before.index.next() != Some(after.index)
+                && index_of(before).next() != Some(index_of(after))
             {
-                return Err(Refusal::NotConsecutive { before: before.index, found: after.index });
+                return Err(Refusal::NotConsecutive {
+                    before: index_of(before),
+                    found: index_of(after),
+                });
             }
         }
-        self.payload.entries(group, entries)?;
-        let len = |entry: &Entry| len_of(&entry.payload).max(len_of(&entry.extra.extensions));
+        self.payload.any_entries(group, entries)?;
+        let len = |entry: &E| {
+            let entry = entry.as_entry_ref();
+            entry.payload_bytes().len().max(entry.extensions_bytes().len())
+        };
         self.largest_bytes = entries.iter().map(len).fold(self.largest_bytes, usize::max);
-        if let Some(range) = IndexRange::new(first.index, last.index) {
+        if let Some(range) = IndexRange::new(index_of(first), index_of(last)) {
             self.effects.push(group, Change::Append(range));
         }
         let count = u32::try_from(entries.len()).unwrap_or(u32::MAX);

@@ -133,8 +133,13 @@ impl ParsedEntry {
 }
 
 fn long_note(before: &[u8], after: &[u8]) -> SharedBytes {
-    let len = u32::try_from(before.len()).unwrap_or(u32::MAX).to_le_bytes();
-    SharedBytes::from([&[LONG_NOTE][..], &len, before, after].concat())
+    SharedBytes::from([&head_of_long_note(before.len())[..], before, after].concat())
+}
+
+/// What a note in the long form begins with, if `before_len` bytes precede the payload.
+pub(super) fn head_of_long_note(before_len: usize) -> [u8; 5] {
+    let [b0, b1, b2, b3] = u32::try_from(before_len).unwrap_or(u32::MAX).to_le_bytes();
+    [LONG_NOTE, b0, b1, b2, b3]
 }
 
 /// Appends the value from which `entry` was decoded. Fails if the entry's note is truncated, or
@@ -156,19 +161,24 @@ pub(super) fn write_value(
         out.extend_from_slice(note);
         return Ok(());
     };
-    let (before, after) = match (suffix, note.split_first()) {
-        (Suffix::Usual(_) | Suffix::Varying, Some((&LONG_NOTE, rest))) => {
-            let (len, rest) = rest.split_first_chunk::<4>().ok_or_else(|| truncated_note(note))?;
-            let len = usize::try_from(u32::from_le_bytes(*len)).unwrap_or(usize::MAX);
-            rest.split_at_checked(len).ok_or_else(|| truncated_note(note))?
-        }
-        (Suffix::Usual(usual), _) => (note, usual),
-        (Suffix::None | Suffix::Varying, _) => (note, &[][..]),
-    };
+    let (before, after) = around_payload(note, suffix).ok_or_else(|| truncated_note(note))?;
     for part in [before, payload, after] {
         out.extend_from_slice(part);
     }
     Ok(())
+}
+
+/// The bytes before and after the payload of an entry with this `note`. `None` if the note is truncated.
+#[inline]
+pub(super) fn around_payload(note: &[u8], suffix: Suffix) -> Option<(&[u8], &[u8])> {
+    match (suffix, note.split_first()) {
+        (Suffix::Usual(_) | Suffix::Varying, Some((&LONG_NOTE, rest))) => {
+            let (len, rest) = rest.split_first_chunk::<4>()?;
+            rest.split_at_checked(usize::try_from(u32::from_le_bytes(*len)).ok()?)
+        }
+        (Suffix::Usual(usual), _) => Some((note, usual)),
+        (Suffix::None | Suffix::Varying, _) => Some((note, &[])),
+    }
 }
 
 /// The fault of a note that ends too early.

@@ -14,6 +14,7 @@ pub mod msgpack;
 mod note;
 pub(crate) mod openraft;
 mod projects;
+mod raft_command;
 mod raft_log;
 mod raft_log_write;
 pub(crate) mod raft_protobuf;
@@ -29,6 +30,8 @@ pub use bincode2::read_bincode2_number;
 pub(crate) use decoded::DecodedLog;
 pub use decoded::{DecodedHead, entry_faults};
 pub use openraft::{Encoding, LeaderIdForm};
+#[doc(hidden)]
+pub use raft_command::RaftCommand;
 pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode_in, kind_of, peer_list};
 #[doc(hidden)]
 pub use raft_log_write::code_of_kind;

@@ -28,6 +28,7 @@ const INDEX: u64 = 3;
 const DATA: u64 = 4;
 const SYNC_LOG: u64 = 5;
 const CONTEXT: u64 = 6;
+const LENGTH_DELIMITED: u64 = 2;
 
 /// The entry kind for a type code.
 pub fn kind_of(code: u64) -> EntryKind {
@@ -53,25 +54,57 @@ pub(super) fn entry(flavor: Flavor, value: &[u8]) -> Result<ParsedEntry, FaultKi
 /// A fast path for a command of raft-rs, which has its term, its index and its data, and perhaps a context.
 #[inline(always)]
 fn usual_command(value: &[u8]) -> Option<ParsedEntry> {
-    const LENGTH_DELIMITED: u64 = 2;
-    let (term, rest) = number_after(TERM << 3, value)?;
-    let (index, rest) = number_after(INDEX << 3, rest)?;
-    let (data_bytes, rest) = number_after(DATA << 3 | LENGTH_DELIMITED, rest)?;
-    let (data, rest) = rest.split_at_checked(usize::try_from(data_bytes).ok()?)?;
-    let is_context = |(len, context): (u64, &[u8])| context.len() as u64 == len;
-    let is_complete = rest.is_empty()
-        || number_after(CONTEXT << 3 | LENGTH_DELIMITED, rest).is_some_and(is_context);
-    if !is_complete || term == 0 || index == 0 {
-        return None;
-    }
+    let (id, data_bytes, rest) = head_of_command(value)?;
+    let (data, rest) = rest.split_at_checked(data_bytes)?;
+    context_of_command(rest)?;
     Some(ParsedEntry {
-        index,
-        term,
+        index: id.index.0,
+        term: id.term.0,
         kind: EntryKind::Command,
         kind_code: Some(0),
         payload: range_in(value, data),
         end: value.len(),
     })
+}
+
+/// The id of such a command, the length of its data, and the bytes from its data on.
+#[inline(always)]
+pub(super) fn head_of_command(value: &[u8]) -> Option<(LogId, usize, &[u8])> {
+    let (term, rest) = number_after(TERM << 3, value)?;
+    let (index, rest) = number_after(INDEX << 3, rest)?;
+    let (data_bytes, rest) = number_after(DATA << 3 | LENGTH_DELIMITED, rest)?;
+    if term == 0 || index == 0 {
+        return None;
+    }
+    Some((
+        LogId { index: LogIndex(index), term: Term(term) },
+        usize::try_from(data_bytes).ok()?,
+        rest,
+    ))
+}
+
+/// The context of such a command, if nothing else is among the bytes `after_data`.
+#[inline(always)]
+pub(super) fn context_of_command(after_data: &[u8]) -> Option<&[u8]> {
+    if after_data.is_empty() {
+        return Some(after_data);
+    }
+    let (len, context) = number_after(CONTEXT << 3 | LENGTH_DELIMITED, after_data)?;
+    (context.len() as u64 == len).then_some(context)
+}
+
+/// Appends what [`head_of_command`] reads.
+#[inline]
+pub(super) fn put_head_of_command(out: &mut Vec<u8>, id: LogId, data_bytes: usize) {
+    put_number(out, Flavor::Eraftpb, TERM, id.term.0);
+    put_number(out, Flavor::Eraftpb, INDEX, id.index.0);
+    put_varint(out, DATA << 3 | LENGTH_DELIMITED);
+    put_varint(out, data_bytes as u64);
+}
+
+/// Appends what [`context_of_command`] reads.
+pub(super) fn put_context_of_command(out: &mut Vec<u8>, context: &[u8]) {
+    put_bytes(out, CONTEXT, context);
 }
 
 /// The varint that follows the one-byte `tag` of a field, and the remaining bytes.
