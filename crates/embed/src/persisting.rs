@@ -11,9 +11,10 @@ use raftlog_fastlog::policy::Ack;
 ///
 /// It is done only when all earlier writes of its group are, so they may be awaited in any order.
 ///
-/// The log begins to write a `Ready` at once, and so it does every write if it has a single group. With many
-/// groups, the other writes gather: the first wait writes them all, with one sync. If nobody waits, the log
-/// does that half a second after the last submission, and at the latest after five seconds.
+/// A log with a single group begins each write at once. With many groups, writes gather: the first wait or poll
+/// writes them all, with one sync. If nobody waits, a `Ready` begins at most the duration of a sync after the last
+/// one, and within 5 ms. It begins at once if the node's previous wait was for a single `Ready`. Other writes
+/// begin half a second after the last submission, and at the latest after five seconds.
 #[must_use = "wait for it before the node acts on the write, or sends the persisted messages of a Ready"]
 #[non_exhaustive]
 pub struct Persisting {

@@ -199,6 +199,18 @@ impl FastLog {
         Ok(Ticket::new(&self.core, receipt))
     }
 
+    /// Like [`FastLog::submit`], for a caller that may submit a batch for each of many groups before it waits.
+    /// If it did so before its previous wait, the flush begins at its next wait, and otherwise at most the
+    /// duration of a sync after its last batch, and within 5 ms.
+    ///
+    /// # Errors
+    /// As [`FastLog::submit`].
+    #[doc(hidden)]
+    pub fn submit_gathered(&self, batch: Batch) -> Result<Ticket, Error> {
+        let receipt = self.core.submit_gathered(batch)?;
+        Ok(Ticket::new(&self.core, receipt))
+    }
+
     /// Like [`FastLog::submit`], but never waits for the disk, a purge or room in the queue. Where
     /// `submit` would wait, this hands the batch back unchanged. An async task can then call
     /// `submit` on a thread that may block.

@@ -28,17 +28,16 @@ impl LogStore {
         self.submit(ready)?.wait()
     }
 
-    /// Like [`LogStore::persist`], but waits only while too much data is queued for the disk. The write
-    /// begins at once.
+    /// Like [`LogStore::persist`], but waits only while too much data is queued for the disk.
+    /// [`Persisting`] says when the write begins.
     ///
     /// # Errors
     /// If the entries do not continue the log, or the log has failed.
     pub fn submit(&self, ready: &Ready) -> Result<Persisting, Error> {
         *self.group.early_commit() = None;
         let snapshot = Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty());
-        // A loop may do other work before it waits, and the disk should work meanwhile.
         match self.batch_of_parts(snapshot, ready.entries(), ready.hs())? {
-            Some((batch, mark)) => self.group.submit(batch, mark),
+            Some((batch, mark)) => self.group.submit_ready(batch, mark),
             // The messages of this `Ready` may repeat what an earlier one has promised.
             None => Ok(self.group.earlier_writes()),
         }

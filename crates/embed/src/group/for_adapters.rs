@@ -46,6 +46,14 @@ impl Group {
         Ok(self.add_awaited_write(self.engine().submit(batch)?, mark))
     }
 
+    /// Like [`Group::submit`], for a `Ready`. Those of several groups share their write.
+    pub fn submit_ready(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
+        if !self.log.has_many_groups() {
+            return self.submit(batch, mark);
+        }
+        Ok(self.add_awaited_write(self.engine().submit_gathered(batch)?, mark))
+    }
+
     /// Like [`Group::submit`], but the write waits a while for the batches of other groups.
     pub fn submit_held(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
         if !self.log.has_many_groups() {

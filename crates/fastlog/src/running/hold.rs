@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use crate::running::gathering;
+
 /// Held batches are flushed when no further one has arrived for this long. It is far longer than a
 /// busy machine keeps a thread from running.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
@@ -19,6 +21,8 @@ pub(super) enum Hold {
     Undecided,
     /// The queue has only held batches and riders. These are the arrival times of the held batches.
     Held { oldest: Duration, newest: Duration },
+    /// The queue also has batches of a pass; see [`gathering`]. The oldest of those came at this time.
+    Gathered { oldest: Duration, until: Duration },
     /// The queue has another batch, or somebody waits for it.
     Released,
 }
@@ -29,13 +33,30 @@ impl Hold {
         match self {
             Hold::Undecided => *self = Hold::Held { oldest: now, newest: now },
             Hold::Held { newest, .. } => *newest = now,
-            Hold::Released => {}
+            Hold::Gathered { .. } | Hold::Released => {}
         }
+    }
+
+    /// Records that a batch of a pass was queued, whose flush waits for `pause`.
+    #[inline]
+    pub(super) fn gather(&mut self, now: Duration, pause: Duration) {
+        let oldest = match *self {
+            Hold::Undecided | Hold::Held { .. } => now,
+            Hold::Gathered { oldest, .. } => oldest,
+            Hold::Released => return,
+        };
+        let until = now.saturating_add(pause).min(oldest.saturating_add(gathering::AGE_MAX));
+        *self = Hold::Gathered { oldest, until };
     }
 
     /// When the hold ends by itself; `None` if the queue is not held.
     pub(super) fn end(self) -> Option<Duration> {
-        let Hold::Held { oldest, newest } = self else { return None };
-        Some(newest.saturating_add(PAUSE_MAX).min(oldest.saturating_add(AGE_MAX)))
+        match self {
+            Hold::Held { oldest, newest } => {
+                Some(newest.saturating_add(PAUSE_MAX).min(oldest.saturating_add(AGE_MAX)))
+            }
+            Hold::Gathered { until, .. } => Some(until),
+            Hold::Undecided | Hold::Released => None,
+        }
     }
 }

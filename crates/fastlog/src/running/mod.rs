@@ -28,7 +28,7 @@
 //! | `ticket` | The caller's handle to an operation |
 //! | `core` | Takes the lock, waits, and makes the disk calls. `core/purge` frees space |
 //! | `state` | The data under the lock, and the rules that involve several of its parts |
-//! | `queue` | The batches that wait for a flush, and when that flush is due. `hold` delays it for a caller that submits many batches |
+//! | `queue` | The batches that wait for a flush, and when that flush is due. `hold` and `gathering` delay it for a caller that submits many batches |
 //! | `pending` | The state of each group after all accepted batches, against which new ones are checked |
 //! | `committed` | The rule that a batch keeps the committed entries |
 //! | `stale_tail` | The rule that nothing builds on the entries that a failed batch was to replace |
@@ -46,6 +46,7 @@ mod committed;
 pub(crate) mod core;
 mod deliveries;
 mod disk_space;
+mod gathering;
 mod group_commit;
 mod hold;
 pub(crate) mod open;

@@ -21,6 +21,7 @@ use crate::read::cache::FrameCache;
 use crate::running::callback_commit::{CallbackCommit, PreviousBatch};
 use crate::running::chore::ChoreThreads;
 use crate::running::disk_space::{DiskSpace, FixedSizes};
+use crate::running::gathering::Gathering;
 use crate::running::group_commit::GroupCommit;
 use crate::running::hold::Hold;
 use crate::running::open::Opened;
@@ -51,6 +52,8 @@ pub(super) enum Submission {
     WithTicket,
     /// Like `WithTicket`, and the batch causes no flush for a while; see [`Hold`].
     Held,
+    /// Like `WithTicket`, and the batch may be one of a pass; see [`Gathering`].
+    Gathered,
 }
 
 /// What a caller needs to wait for the batch that it has submitted.
@@ -89,6 +92,7 @@ pub(crate) struct State {
     pub(crate) cache: FrameCache,
     pub(crate) pending: PendingGroups,
     pub(super) queue: Queue,
+    pub(super) gathering: Gathering,
     /// The end of the last batch that was accepted.
     pub(crate) tail: Tail,
     /// `None` while a thread has taken the writer. That thread writes the batches of all waiting
@@ -134,6 +138,7 @@ impl State {
             tables,
             cache,
             queue: Queue::new(promise, &settings, options),
+            gathering: Gathering::default(),
             tail: writer.tail(),
             writer: Some(Box::new(writer)),
             waiters: Waiters::new(group_commit, callback_commit),
@@ -242,11 +247,7 @@ impl State {
         if !rides {
             self.count_for_callback_commit(batch, op);
         }
-        if submission == Submission::Held {
-            self.queue.hold.add(self.clock.now());
-        } else if !rides {
-            self.queue.hold = Hold::Released;
-        }
+        self.update_hold(submission, rides);
 
         if ack > self.promise.ack {
             // A vote, for example, is acknowledged at a later mark than is usual in this mode. It
@@ -258,6 +259,22 @@ impl State {
             self.record_waiter(op, mark);
         }
         Ok(Receipt { op, ack, failure: Arc::clone(&self.progress.failure), rides })
+    }
+
+    #[inline(always)]
+    fn update_hold(&mut self, submission: Submission, rides: bool) {
+        match submission {
+            Submission::Held => self.queue.hold.add(self.clock.now()),
+            _ if rides => {}
+            Submission::Gathered => {
+                let now = self.clock.now();
+                match self.gathering.record_batch(now) {
+                    Some(pause) => self.queue.hold.gather(now, pause),
+                    None => self.queue.hold = Hold::Released,
+                }
+            }
+            Submission::Blocking | Submission::WithTicket => self.queue.hold = Hold::Released,
+        }
     }
 
     #[inline(always)]
@@ -331,6 +348,7 @@ impl State {
     /// Records that somebody waits for `op` to reach `mark`.
     #[inline]
     pub(super) fn record_waiter(&mut self, op: OpNo, mark: Ack) {
+        self.gathering.record_wait(|| self.clock.now());
         if self.progress.is_queued(op) {
             self.queue.record_waiter(op, mark);
         }

@@ -35,6 +35,11 @@ impl Core {
         self.submit_as(batch, Submission::Held)
     }
 
+    /// Like [`Core::submit`], but the batch may wait for the others of its pass.
+    pub(crate) fn submit_gathered(self: &Arc<Self>, batch: Batch) -> Result<Receipt, Error> {
+        self.submit_as(batch, Submission::Gathered)
+    }
+
     #[inline(always)]
     fn submit_as(
         self: &Arc<Self>,

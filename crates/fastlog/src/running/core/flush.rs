@@ -249,6 +249,7 @@ fn record_duration(state: &mut State, writer: &mut Writer, begun: Duration, flus
     let ended = state.clock.now();
     let took = ended.saturating_sub(begun);
     writer.record_time(took);
+    state.gathering.sync_time = took;
     let threads = state.waiters.submitters_with(flusher);
     state.waiters.group_commit.record_flush(threads, ended, took);
     if let Some(commit) = &mut state.waiters.callback_commit {

@@ -1,0 +1,54 @@
+//! Lets the batches of one *pass* share a sync. In a pass, a node submits a batch for each group that has news,
+//! and then waits for them.
+//!
+//! Nothing says whether a batch is the last of its pass, so the previous pass decides. If that had a single
+//! batch, the flush begins at once. Otherwise it is held until somebody waits, or until the batches stop coming.
+
+use std::time::Duration;
+
+/// A pass is held for at most this long.
+pub(super) const AGE_MAX: Duration = Duration::from_millis(5);
+/// A node that lets this long pass between its last batch and its wait does other work meanwhile, such as
+/// sending messages. The disk should then work too.
+const OTHER_WORK_MIN: Duration = Duration::from_micros(20);
+/// The flush for such a node waits only for `1 / PAUSE_DIVISOR` of the duration of a sync.
+const PAUSE_DIVISOR: u32 = 4;
+
+#[derive(Default)]
+pub(super) struct Gathering {
+    /// The batches of the current pass, and when the last one came.
+    batches: usize,
+    last_arrival: Duration,
+    /// The batches of the previous pass, and whether the node did other work before it waited for them.
+    previous_batches: usize,
+    did_other_work: bool,
+    /// How long the previous synced flush took.
+    pub(super) sync_time: Duration,
+}
+
+impl Gathering {
+    /// Records a batch. Returns how long its flush waits for the next one, or `None` if it begins now.
+    #[inline]
+    pub(super) fn record_batch(&mut self, now: Duration) -> Option<Duration> {
+        self.batches += 1;
+        self.last_arrival = now;
+        if self.previous_batches <= 1 {
+            return None;
+        }
+        if !self.did_other_work {
+            return Some(self.sync_time);
+        }
+        (self.batches < self.previous_batches).then(|| self.sync_time / PAUSE_DIVISOR)
+    }
+
+    /// Records that somebody waits. `now` is only called if that ends a pass.
+    #[inline]
+    pub(super) fn record_wait(&mut self, now: impl FnOnce() -> Duration) {
+        if self.batches == 0 {
+            return;
+        }
+        self.previous_batches = std::mem::take(&mut self.batches);
+        self.did_other_work =
+            self.previous_batches > 1 && now().saturating_sub(self.last_arrival) >= OTHER_WORK_MIN;
+    }
+}
