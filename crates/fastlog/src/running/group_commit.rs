@@ -12,7 +12,7 @@ const POLLED_FLUSH_MAX: Duration = Duration::from_micros(500);
 const THREADS_PER_PROCESSOR: usize = 4;
 /// If a polling thread gets the processor back this late, other work needs the processor. Sleeping
 /// is better then, because the scheduler favours a woken thread over one that has yielded.
-const LATE: Duration = Duration::from_millis(1);
+pub(super) const LATE: Duration = Duration::from_millis(1);
 /// Threads stop polling for a while if delays of at least [`LATE`] take more than
 /// `1 / DELAY_SHARE_DIVISOR` of the time.
 const DELAY_SHARE_DIVISOR: u32 = 50;
@@ -84,14 +84,22 @@ impl GroupCommit {
         !is_paused && self.took <= POLLED_FLUSH_MAX
     }
 
-    /// Records a poll that began at `begun`, should have ended by `until`, and ended at `now`.
+    /// Records the poll of a thread that waits for a flush. It began at `begun`, should have ended by `until`,
+    /// and ended at `now`.
     pub(crate) fn record_poll(&mut self, begun: Duration, until: Duration, now: Duration) {
         // A slow flush may also keep the thread from running. But the thread has to wait for the
         // flush anyway, so the flush time does not count as a delay.
-        let delay = now.saturating_sub(until).saturating_sub(self.took);
         let flush_has_ended = self.ended > begun;
+        if flush_has_ended {
+            self.record_yields(begun, until.saturating_add(self.took), now);
+        }
+    }
+
+    /// Like [`GroupCommit::record_poll`], for a thread that would have had work at `until`.
+    pub(crate) fn record_yields(&mut self, begun: Duration, until: Duration, now: Duration) {
+        let delay = now.saturating_sub(until);
         let is_counted_already = begun < self.delayed_until;
-        if delay >= LATE && flush_has_ended && !is_counted_already {
+        if delay >= LATE && !is_counted_already {
             // Each delay moves the end of the pause by `DELAY_SHARE_DIVISOR` times its length, starting
             // at most one period ago. So the pause reaches the present only if delays exceed their share.
             let from = self.paused_until.max(now.saturating_sub(DELAY_PERIOD));
@@ -147,6 +155,23 @@ mod tests {
         // Delays may take 2 % of the ten seconds and of the `DELAY_PERIOD` before them. That is
         // 220 ms, or 55 delays of 4 ms.
         assert!((50..=60).contains(&count_polls(us(100), us(4100))));
+    }
+
+    #[test]
+    fn the_thread_that_flushes_pauses_too_although_no_flush_ends_while_it_polls() {
+        let mut group_commit = GroupCommit::new(Some(2));
+        let mut now = us(5_000_000);
+        let mut polls = 0;
+        while now < us(15_000_000) {
+            now += us(100);
+            group_commit.record_flush(0, now, us(100));
+            if group_commit.flusher_may_poll() {
+                group_commit.record_yields(now, now + us(100), now + us(4100));
+                now += us(4100);
+                polls += 1;
+            }
+        }
+        assert!((50..=60).contains(&polls), "{polls}");
     }
 
     #[test]

@@ -224,7 +224,9 @@ impl Core {
                 let until = polls_until.min(wakes_at);
                 state.chore_threads.sleeping_until.set(chore, Some(until));
                 state.chore_threads.is_flusher_polling = true;
-                state = self.poll(state, &self.flush_wakeups, now, until);
+                state = self.poll(state, &self.flush_wakeups, until.saturating_sub(now));
+                let ended = state.clock.now();
+                state.waiters.group_commit.record_yields(now, until, ended);
                 state.chore_threads.is_flusher_polling = false;
             } else {
                 state.chore_threads.sleeping_until.set(chore, Some(wakes_at));

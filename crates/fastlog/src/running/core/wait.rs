@@ -197,7 +197,9 @@ impl Core {
         match polls_until {
             Some(polls_until) if now < polls_until => {
                 let planned_end = until.map_or(polls_until, |until| until.min(polls_until));
-                state = self.poll(state, &self.wakeups, now, planned_end);
+                state = self.poll(state, &self.wakeups, planned_end.saturating_sub(now));
+                let ended = state.clock.now();
+                state.waiters.group_commit.record_poll(now, planned_end, ended);
             }
             _ => state = self.block(state, until.map(|until| until.saturating_sub(now))),
         }
@@ -220,16 +222,14 @@ impl Core {
         state
     }
 
-    /// Releases the lock, and yields the processor until `signal` changes, or until the time `until`.
+    /// Releases the lock, and yields the processor until `signal` changes, for at most `timeout`.
     pub(super) fn poll<'c>(
         &'c self,
         state: Locked<'c>,
         signal: &AtomicU64,
-        now: Duration,
-        until: Duration,
+        timeout: Duration,
     ) -> Locked<'c> {
         let seen = signal.load(Ordering::Relaxed);
-        let timeout = until.saturating_sub(now);
         let begun = self.clock.monotonic();
         drop(state);
         while signal.load(Ordering::Relaxed) == seen
@@ -237,10 +237,7 @@ impl Core {
         {
             std::thread::yield_now();
         }
-        let mut state = self.state();
-        let ended = state.clock.now();
-        state.waiters.group_commit.record_poll(now, until, ended);
-        state
+        self.state()
     }
 
     /// Wakes all waiting threads. Must be called after every change that they may wait for.

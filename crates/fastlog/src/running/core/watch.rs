@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::options::Stepping;
 use crate::policy::Ack;
 use crate::running::chore::Chore;
+use crate::running::group_commit::LATE;
 use crate::running::state::{Receipt, State};
 use crate::running::waiters::Role;
 use crate::running::watchers::Watcher;
@@ -61,8 +62,16 @@ impl Core {
     /// Yields the processor until `is_finished`, for at most [`IMMINENT_POLL_MAX`].
     pub(in crate::running) fn poll_briefly(&self, is_finished: impl Fn() -> bool) {
         let begun = self.clock.monotonic();
-        while !is_finished() && self.clock.monotonic().abs_diff(begun) < IMMINENT_POLL_MAX {
+        let mut took = Duration::ZERO;
+        while !is_finished() && took < IMMINENT_POLL_MAX {
             std::thread::yield_now();
+            took = self.clock.monotonic().abs_diff(begun);
+        }
+        if took >= LATE {
+            let mut state = self.state();
+            let now = state.clock.now();
+            let begun = now.saturating_sub(took);
+            state.waiters.group_commit.record_yields(begun, begun, now);
         }
     }
 
