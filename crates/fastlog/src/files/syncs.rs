@@ -21,9 +21,10 @@ use crate::support::events;
 use crate::support::threads::{Mutex, lock};
 use raftlog_model::IoError;
 
-/// After this long, an idle log writes a sync point, flushes commit indexes that nobody waits for,
-/// and syncs a flush that has skipped its sync.
+/// After this long, an idle log writes a sync point, and flushes commit indexes that nobody waits for.
 pub(crate) const IDLE_AFTER: Duration = Duration::from_millis(100);
+/// After this long, it also syncs them. Until then, the sync of the next write may do that.
+pub(crate) const REST_AFTER: Duration = Duration::from_secs(1);
 /// Interval between checks that the log directory still exists.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -34,9 +35,12 @@ pub(crate) struct Unsynced {
     pub(crate) file: Arc<NamedFile>,
     /// Sequence number of the segment's last frame; `u64::MAX` until the segment is full.
     pub(crate) last: Sequence,
-    /// The newest sync point stored in the segment.
+    /// The newest sync point that is known to be durable in the segment.
     pub(crate) sync_point: Sequence,
-    /// How many sync points have been written to the segment.
+    /// A later one that was written without a sync. The next one takes the same slot, so that the other slot
+    /// is never at risk.
+    pub(crate) early_sync_point: Option<Sequence>,
+    /// How many sync points have been written to the segment and synced.
     pub(crate) slot_counter: u64,
     /// Whether the directory entry of the file is durable.
     pub(crate) name_synced: bool,
@@ -132,9 +136,11 @@ impl Syncs {
 
     /// Adds the new active segment. With `keeps_full`, the previous segment, now full, stays in the
     /// list until it is synced.
-    pub(crate) fn begin_segment(&self, segment: Unsynced, keeps_full: bool) {
+    pub(crate) fn begin_segment(&self, segment: Unsynced, keeps_full: bool) -> Result<(), Error> {
         let mut segments = lock(&self.segments);
         let last = self.written();
+        let with_early_point = segments.last().filter(|full| full.early_sync_point.is_some());
+        let unsynced_file = with_early_point.map(|full| Arc::clone(&full.file));
         if last <= self.durable() || !keeps_full {
             segments.clear();
         }
@@ -142,6 +148,9 @@ impl Syncs {
             full.last = last;
         }
         segments.push(segment);
+        drop(segments);
+        // A full segment must not change in a crash, because an archive may get a copy of it.
+        unsynced_file.map_or(Ok(()), |file| self.sync_file(&file))
     }
 
     /// Whether everything is synced, including the active segment's header.
@@ -296,22 +305,50 @@ impl Syncs {
         Ok(true)
     }
 
-    /// Writes a sync point if the log is idle. Returns when to call this again; `None` if there is
-    /// nothing to do until the next sync.
+    /// Writes a sync point if the log is idle, and syncs it if the log is at rest. Returns when to call this
+    /// again; `None` if there is nothing to do until the next sync.
     pub(crate) fn sync_point_when_idle(&self, now: Duration) -> Result<Option<Duration>, Error> {
         let mut state = lock(&self.state);
         self.check()?;
         let Some(active) = self.outdated_active(&state) else { return Ok(None) };
         let has_unsynced_frames = self.written() > self.durable();
-        if has_unsynced_frames {
-            return Ok(None);
+        let at_rest = state.synced_at.saturating_add(REST_AFTER);
+        if now >= at_rest && !has_unsynced_frames {
+            return self.record_sync_point(&mut state, &active).map(|()| None);
         }
-        let due = state.synced_at.saturating_add(IDLE_AFTER);
-        if now < due {
-            Ok(Some(due))
-        } else {
-            self.record_sync_point(&mut state, &active).map(|()| None)
+        if active.early_sync_point < Some(self.durable()) {
+            let idle = state.synced_at.saturating_add(IDLE_AFTER);
+            if now < idle {
+                return Ok(Some(idle));
+            }
+            self.write_early_sync_point(&active)?;
         }
+        Ok(if has_unsynced_frames { None } else { Some(at_rest) })
+    }
+
+    /// Whether a sync point is yet to be written or synced.
+    pub(crate) fn owes_sync_point(&self) -> bool {
+        lock(&self.segments).last().is_some_and(|active| self.durable() > active.sync_point)
+    }
+
+    fn write_early_sync_point(&self, active: &Unsynced) -> Result<(), Error> {
+        let slot = self.write_next_slot(active)?;
+        if let Some(last) = lock(&self.segments).last_mut()
+            && last.number == active.number
+        {
+            last.early_sync_point = Some(slot.sync_point);
+            return Ok(());
+        }
+        // The next segment has begun meanwhile.
+        active.file.sync().map_err(|error| self.poison(error))
+    }
+
+    fn write_next_slot(&self, active: &Unsynced) -> Result<SyncSlot, Error> {
+        let counter = active.slot_counter.saturating_add(1);
+        let slot =
+            SyncSlot { uid: self.uid, number: active.number, counter, sync_point: self.durable() };
+        active.file.write(slot.offset(), &slot.encode()).map_err(|error| self.poison(error))?;
+        Ok(slot)
     }
 
     /// Writes and syncs a sync point in the active segment and in the anchor. The anchor then also
@@ -338,15 +375,13 @@ impl Syncs {
 
     /// Writes and syncs a sync point in the active segment only.
     fn write_sync_slot(&self, active: &Unsynced) -> Result<(), Error> {
-        let sync_point = self.durable();
-        let counter = active.slot_counter.saturating_add(1);
-        let slot = SyncSlot { uid: self.uid, number: active.number, counter, sync_point };
-        let written = active.file.write(slot.offset(), &slot.encode());
-        written.and_then(|()| active.file.sync()).map_err(|error| self.poison(error))?;
+        let SyncSlot { counter, sync_point, .. } = self.write_next_slot(active)?;
+        active.file.sync().map_err(|error| self.poison(error))?;
         self.sync_names(std::slice::from_ref(active))?;
         for segment in lock(&self.segments).iter_mut() {
             if segment.number == active.number {
                 segment.sync_point = sync_point;
+                segment.early_sync_point = None;
                 segment.slot_counter = counter;
             }
         }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use crate::counters::Counters;
 use crate::error::Error;
 use crate::files::directory::Files;
-use crate::files::syncs::{IDLE_AFTER, Syncs};
+use crate::files::syncs::{REST_AFTER, Syncs};
 use crate::format::{FRAMES_OFFSET, FramePlace, GroupNo, Payload};
 use crate::options::{Options, Stepping};
 use crate::policy::{Ack, Promise};
@@ -502,15 +502,21 @@ impl State {
         }
         if self.promise.flush_to == Ack::Durable {
             // At level 1, only a flush of commit indexes skips its sync. The next ordinary flush syncs
-            // them too, so they need a sync of their own only once the log is idle.
+            // them too, so they need a sync of their own only once the log is at rest.
             let is_idle = self.queue.ordinary_batches() == 0 && self.writer.is_some();
             if !is_idle {
                 return None;
             }
-            return Some(self.progress.skipped_sync_at.saturating_add(IDLE_AFTER));
+            return Some(self.progress.skipped_sync_at.saturating_add(REST_AFTER));
         }
         let interval = self.promise.sync_interval?;
         Some(self.progress.synced_at.saturating_add(interval))
+    }
+
+    /// Whether commit indexes have waited for their sync until the log is at rest.
+    pub(super) fn has_rested(&self, now: Duration) -> bool {
+        self.promise.flush_to == Ack::Durable
+            && now >= self.progress.skipped_sync_at.saturating_add(REST_AFTER)
     }
 
     /// Records that all operations up to `op` are durable.

@@ -78,6 +78,7 @@ impl Core {
         let now = state.clock.now();
         let is_due = self.is_due(&state, Chore::Sync, now);
         let is_flush_delayed = state.queue.has_only_riders() || state.queue.is_held();
+        let has_rested = is_due && state.has_rested(now);
         drop(state);
         self.check_files(now).map_err(|error| self.notify_failure(error))?;
         if is_due {
@@ -87,6 +88,9 @@ impl Core {
             // That flush would make the sync point outdated at once.
             self.syncs.check()?;
             return Ok(None);
+        }
+        if has_rested {
+            self.syncs.write_sync_point().map_err(|error| self.notify_failure(error))?;
         }
         self.syncs.sync_point_when_idle(now).map_err(|error| self.notify_failure(error))
     }

@@ -153,10 +153,11 @@ fn record_sync_point(
         file: Arc::clone(&active.file),
         last: Sequence(u64::MAX),
         sync_point: verdict.sync_point_before,
+        early_sync_point: None,
         slot_counter: walked.sync_counter,
         name_synced: true,
     };
-    syncs.begin_segment(segment, false);
+    syncs.begin_segment(segment, false)?;
     syncs.write_sync_point()
 }
 

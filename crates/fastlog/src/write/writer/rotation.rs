@@ -93,12 +93,20 @@ impl Writer {
         let keeps_full = sync_mode != SyncMode::AtTheEnd;
         // The last frame is not known until the segment is full.
         let last = Sequence(u64::MAX);
-        let segment = Unsynced { number, file, last, sync_point, slot_counter: 0, name_synced };
-        self.syncs.begin_segment(segment, keeps_full);
+        let segment = Unsynced {
+            number,
+            file,
+            last,
+            sync_point,
+            early_sync_point: None,
+            slot_counter: 0,
+            name_synced,
+        };
+        let begun = self.syncs.begin_segment(segment, keeps_full);
         self.has_requested_spare = false;
         self.active = Some(active);
         events::began_segment(&self.files.dir, number);
-        Ok(())
+        begun
     }
 
     /// Syncs what must be synced before the next segment begins. If space is tight, also frees the
