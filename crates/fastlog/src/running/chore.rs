@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::support::threads::ThreadId;
+use crate::support::watermarks::OpNo;
 
 /// After this time in callbacks, a thread's work is left to its stand-in. Under load, the stand-in wakes up
 /// this often, and usually finds nothing to do.
@@ -80,6 +81,10 @@ pub(super) struct ChoreThreads {
     pub(super) sleeping_until: PerChore<Option<Duration>>,
     /// Whether the thread of [`Chore::Flush`] is polling, and so sees a new batch at once.
     pub(super) is_flusher_polling: bool,
+    /// Whether the log has nothing queued or unsynced, so that its threads need not look for work.
+    pub(super) is_dormant: bool,
+    /// The newest operation that the thread of [`Chore::Sync`] has seen, and when it first saw it.
+    pub(super) last_activity: (OpNo, Duration),
     /// Whether the threads must exit.
     pub(super) are_stopping: bool,
     pub(super) ids: PerChore<Option<ThreadId>>,

@@ -126,6 +126,7 @@ impl Core {
     /// the flush thread's sleep ends.
     #[inline(always)]
     fn leave_to_background(&self, mut state: Locked<'_>) {
+        self.end_dormancy(&mut state);
         if !self.promise.is_memory_first() {
             return;
         }

@@ -19,6 +19,10 @@ use raftlog_model::IoError;
 /// The longest that a thread sleeps before it looks for work again. Some work relies on this: the
 /// flush of a ticket that nobody waits for, the sync point of an idle log, and the checks of the files.
 const SLEEP_MAX: Duration = Duration::from_millis(100);
+/// While the log is dormant, only the thread that checks the files wakes up, and only this often.
+const DORMANT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The other threads then sleep until they are woken.
+const DORMANT_SLEEP: Duration = Duration::from_hours(24);
 
 /// The earlier of two times; `None` means never.
 pub(super) fn earlier(one: Option<Duration>, other: Option<Duration>) -> Option<Duration> {
@@ -215,10 +219,18 @@ impl Core {
                 }
                 continue;
             }
+            if chore == Chore::Sync {
+                self.follow_activity(&mut state, now);
+            }
+            let sleep_max = match chore {
+                _ if !state.chore_threads.is_dormant => SLEEP_MAX,
+                Chore::Sync => DORMANT_CHECK_INTERVAL,
+                _ => DORMANT_SLEEP,
+            };
             let timeout = match earlier(self.due(&state, chore), due_as_stand_in) {
                 Some(due) if due <= now => continue,
-                Some(due) => (due - now).min(SLEEP_MAX),
-                None => SLEEP_MAX,
+                Some(due) => (due - now).min(sleep_max),
+                None => sleep_max,
             };
             let wakes_at = now.saturating_add(timeout);
             if chore == Chore::Flush
@@ -238,6 +250,37 @@ impl Core {
                 state = woken.unwrap_or_else(PoisonError::into_inner).0;
             }
             state.chore_threads.sleeping_until.set(chore, None);
+        }
+    }
+
+    /// Makes the log dormant if it has had no operation for a while, and has nothing left to do.
+    fn follow_activity(&self, state: &mut State, now: Duration) {
+        let accepted = state.progress.marks.accepted;
+        let (last_seen, seen_at) = state.chore_threads.last_activity;
+        if accepted != last_seen {
+            state.chore_threads.last_activity = (accepted, now);
+        }
+        let is_quiet = accepted == last_seen
+            && now >= seen_at.saturating_add(SLEEP_MAX)
+            && state.queue.is_empty()
+            && state.writer.is_some()
+            && Chore::ALL.iter().all(|chore| self.due(state, *chore).is_none())
+            && !self.syncs.owes_sync_point();
+        if is_quiet {
+            state.chore_threads.is_dormant = true;
+        } else {
+            self.end_dormancy(state);
+        }
+    }
+
+    /// Must be called for work that no thread is woken for, because [`SLEEP_MAX`] is soon enough.
+    #[inline(always)]
+    pub(super) fn end_dormancy(&self, state: &mut State) {
+        if state.chore_threads.is_dormant {
+            state.chore_threads.is_dormant = false;
+            for chore in Chore::ALL {
+                self.chore_is_due.get(chore).notify_one();
+            }
         }
     }
 

@@ -83,6 +83,7 @@ impl Core {
     /// Gives the writer back, wakes the waiting threads and calls the watchers of finished operations.
     pub(super) fn return_writer(&self, mut state: Locked<'_>, mut guard: WriterGuard<'_>) {
         state.writer = guard.writer.take();
+        self.end_dormancy(&mut state);
         // In these cases, batches may be queued for which no thread waits.
         if !state.waiters.watchers.is_empty() || self.promise.is_memory_first() {
             self.wake_thread(&mut state, Chore::Flush);
