@@ -26,7 +26,7 @@ pub use encode::{Chain, Payload};
 pub(crate) use encode::{REUSABLE_BYTES_MAX, check_candidate, check_snapshot, keep_for_reuse};
 #[doc(hidden)]
 pub use entry::{EntryView, EntryWalk};
-pub(crate) use entry::{content_len, len_of};
+pub(crate) use entry::{content_len};
 pub(crate) use frame::records_of_checked;
 #[doc(hidden)]
 pub use frame::{Found, Frame, FrameType, seal_frame};

@@ -54,11 +54,6 @@ pub(crate) fn content_len(entry: &impl AsEntryRef) -> usize {
     len.saturating_add(entry.note.len())
 }
 
-/// Length of a payload or extensions field; 0 if it is nil.
-pub(crate) fn len_of(bytes: &Option<SharedBytes>) -> usize {
-    bytes.as_ref().map_or(0, SharedBytes::len)
-}
-
 /// How many of `entries` to put into a frame that has room for `room` bytes: at least one, even if
 /// there is not enough room for it. `entries` must not be empty.
 pub(super) fn count_fitting<E: AsEntryRef>(entries: &[E], room: usize) -> usize {

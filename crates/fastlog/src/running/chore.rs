@@ -76,13 +76,13 @@ impl<T> PerChore<T> {
 
 /// What the shared state knows about the threads of the chores.
 #[derive(Default)]
-pub(super) struct ChoreThreads {
+pub(crate) struct ChoreThreads {
     /// When each thread is due to wake up; `None` if it is not sleeping.
     pub(super) sleeping_until: PerChore<Option<Duration>>,
     /// Whether the thread of [`Chore::Flush`] is polling, and so sees a new batch at once.
     pub(super) is_flusher_polling: bool,
     /// Whether the log has nothing queued or unsynced, so that its threads need not look for work.
-    pub(super) is_dormant: bool,
+    pub(crate) is_dormant: bool,
     /// The newest operation that the thread of [`Chore::Sync`] has seen, and when it first saw it.
     pub(super) last_activity: (OpNo, Duration),
     /// Whether the threads must exit.

@@ -15,7 +15,7 @@ const OTHER_WORK_MIN: Duration = Duration::from_micros(20);
 const PAUSE_DIVISOR: u32 = 4;
 
 #[derive(Default)]
-pub(super) struct Gathering {
+pub(crate) struct Gathering {
     /// The batches of the current pass, and when the last one came.
     batches: usize,
     last_arrival: Duration,
@@ -23,7 +23,7 @@ pub(super) struct Gathering {
     previous_batches: usize,
     did_other_work: bool,
     /// How long the previous synced flush took.
-    pub(super) sync_time: Duration,
+    pub(crate) sync_time: Duration,
 }
 
 impl Gathering {

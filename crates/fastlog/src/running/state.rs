@@ -92,7 +92,7 @@ pub(crate) struct State {
     pub(crate) cache: FrameCache,
     pub(crate) pending: PendingGroups,
     pub(super) queue: Queue,
-    pub(super) gathering: Gathering,
+    pub(crate) gathering: Gathering,
     /// The end of the last batch that was accepted.
     pub(crate) tail: Tail,
     /// `None` while a thread has taken the writer. That thread writes the batches of all waiting
@@ -103,7 +103,7 @@ pub(crate) struct State {
     pub(crate) segments: Segments,
     pub(super) space: DiskSpace,
     pub(super) purging: Purging,
-    pub(super) chore_threads: ChoreThreads,
+    pub(crate) chore_threads: ChoreThreads,
     /// The counts of flushes, entries and purges; see [`State::counters`].
     pub(super) counted: Counters,
     pub(super) is_closed: bool,

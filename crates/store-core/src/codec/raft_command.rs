@@ -82,3 +82,40 @@ impl<'c> RaftCommand<'c> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::codec::raft_protobuf::write_entry;
+    use crate::codec::{Flavor, ValueCodec};
+    use raftlog_model::{AsEntryRef, Entry, LogIndex, SharedBytes, Term};
+
+    fn number() -> impl Strategy<Value = u64> {
+        (any::<u64>(), 0..64).prop_map(|(number, shift)| (number >> shift).max(1))
+    }
+
+    proptest! {
+        #[test]
+        fn a_command_is_stored_as_its_row_is(
+            index in number(),
+            term in number(),
+            data in prop::collection::vec(any::<u8>(), 1..300),
+            context in prop_oneof![Just(Vec::new()), prop::collection::vec(any::<u8>(), 0..300)],
+        ) {
+            let mut plain = Entry::command(LogIndex(index), Term(term), &data);
+            plain.extra.extensions = Some(SharedBytes::from(context.clone()));
+            let row = SharedBytes::from(write_entry(Flavor::Eraftpb, &plain).expect("a command"));
+            let codec = ValueCodec::Protobuf(Flavor::Eraftpb);
+            let of_row = codec.decode_in(&row, 0..row.len(), plain.index).expect("valid").entry;
+
+            let command = RaftCommand::new(plain.id(), &data, &context).expect("complete");
+            let mut notes = vec![7];
+            command.put_note(&mut notes);
+            prop_assert_eq!(command.entry(&notes[1..]), of_row.as_entry_ref());
+            prop_assert_eq!(RaftCommand::of(&of_row.as_entry_ref()), Some(command));
+            prop_assert_eq!(command.row_bytes(), row.len() as u64);
+        }
+    }
+}
