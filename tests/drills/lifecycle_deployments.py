@@ -56,14 +56,14 @@ def refuses(node: Node, words: str, mode: str = "") -> None:
     require(words in outcome.text, FALSE_ALARM, f"the refusal does not say {words!r}: {outcome.text}")
 
 
-def passes_as_a_service(node: Node) -> None:
+def passes_as_a_service(node: Node, *backup_flags: str) -> None:
     """Starts the node behind `verify --before-start`. Afterwards nothing may cause a warning."""
     shell = node.shell
     exits(0, shell, "verify", "--before-start", node.directory)
     node.work()
     archive = f"{shell.unique('backup')}.tar"
     exits(0, shell, "verify", node.directory)
-    exits(0, shell, "backup", node.directory, archive)
+    exits(0, shell, "backup", node.directory, archive, *backup_flags)
     exits(0, shell, "verify", archive)
 
 
@@ -107,6 +107,13 @@ def export_from_a_mount_point(shape: Shape, shell: Shell) -> None:
     node.work()
 
 
+def in_place_with_consent(node: Node) -> Outcome:
+    """Converts a node whose log is behind a link."""
+    step = routes.in_place_by_hints(node).hint("other-files", with_consent=True)
+    require(step, FALSE_OK, "a file outside the directory is changed without consent")
+    return exits(0, node.shell, *step)
+
+
 def rehearsal_on_a_linked_log(shape: Shape, shell: Shell) -> None:
     node = Node(shell, shape)
     node.work()
@@ -115,7 +122,7 @@ def rehearsal_on_a_linked_log(shape: Shape, shell: Shell) -> None:
     node.log.symlink_to(real)
     trial = replace(node, directory=Path("trial"))
     shell.copy(node.directory, trial.directory)
-    change = routes.in_place_by_hints(trial).report["change"]
+    change = in_place_with_consent(trial).report["change"]
     require(change.get("behind_links") == [str(real)], FALSE_OK, "the original's file is not named")
     revert = exits(0, shell, "discard", trial.directory).hint("revert")
     require(revert, SILENT_LOSS, "the original's log is deleted")
@@ -123,7 +130,7 @@ def rehearsal_on_a_linked_log(shape: Shape, shell: Shell) -> None:
     shutil.rmtree(trial.directory)
     node.work()
 
-    switch(node, routes.in_place_by_hints)
+    switch(node, in_place_with_consent)
     exits(0, shell, *exits(0, shell, "discard", node.directory).hint("--move-to"))
     require(not (node.directory / ".raftlog").exists(), FALSE_ALARM, "the node itself cannot get rid of its old files")
     passes_as_a_service(node)
@@ -221,7 +228,7 @@ def dropped_state(shape: Shape, shell: Shell) -> None:
     later = with_paths(replace(node, shape=replace(shape, mode="open", machine="separate")), own_state="../elsewhere.redb")
     shell.move(node.state, later.state)
     exits(3, shell, "verify", node.directory)
-    passes_as_a_service(later)
+    passes_as_a_service(later, "--alone")
     exits(12, shell, "discard", node.directory)
     refuses(node, "is missing")
 
@@ -284,7 +291,7 @@ def revert_behind_the_state(machine: str, shape: Shape, shell: Shell) -> None:
     outcome = exits(3 if is_separate else 0, shell, "revert", node.directory, "--allow-loss", "entries,vote")
     require(outcome.has_finding("R118") == is_separate, FALSE_OK, "the warning is not about the state machine")
     if is_separate:
-        exits(0, shell, "restore", "before.tar", node.directory, "--in-place")
+        exits(0, shell, "restore", "before.tar", node.directory, "--in-place", "--allow-loss", "contents")
     earlier.work()
 
 
