@@ -101,6 +101,13 @@ impl Group {
         self.position.position().unwrap_or_default()
     }
 
+    /// For the answers that need no lock.
+    #[doc(hidden)]
+    #[inline]
+    pub fn watch(&self) -> &PositionWatch {
+        &self.position
+    }
+
     /// A group that was removed must not look like one that has never voted.
     #[doc(hidden)]
     #[inline]

@@ -24,9 +24,9 @@ pub use encode::TooLarge;
 #[doc(hidden)]
 pub use encode::{Chain, Payload};
 pub(crate) use encode::{REUSABLE_BYTES_MAX, check_candidate, check_snapshot, keep_for_reuse};
+pub(crate) use entry::content_len;
 #[doc(hidden)]
 pub use entry::{EntryView, EntryWalk};
-pub(crate) use entry::{content_len};
 pub(crate) use frame::records_of_checked;
 #[doc(hidden)]
 pub use frame::{Found, Frame, FrameType, seal_frame};

@@ -10,6 +10,7 @@ pub use replacing::REDB_LAYOUT_KEY;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +27,9 @@ use crate::support::threads::{Mutex, lock};
 use crate::support::watermarks::{OpNo, Watermarks};
 use crate::tables::batch::Batch;
 use crate::tables::positions::PositionWatch;
-use raftlog_model::{Entry, GroupId, HardState, IndexRange, LogIndex, LogState, SharedBytes, Term};
+use raftlog_model::{
+    Entry, EntryRef, GroupId, HardState, IndexRange, LogIndex, LogState, SharedBytes, Term,
+};
 
 /// A log for many Raft groups in one directory. Share it by reference or in an `Arc`; all methods
 /// may be called at the same time, and readers do not wait for disk writes.
@@ -404,6 +407,19 @@ impl FastLog {
     #[doc(hidden)]
     pub fn entries_under_lock(&self, group: GroupNo, range: IndexRange) -> Option<Vec<Entry>> {
         self.core.entries_under_lock(group, range)
+    }
+
+    /// Like [`FastLog::entries_under_lock`], but lends each entry to `visit`. It ends at the first entry that
+    /// the group lacks, or that is not in memory. A write may fall between two entries.
+    #[doc(hidden)]
+    #[inline]
+    pub fn visit_in_memory(
+        &self,
+        group: GroupNo,
+        range: IndexRange,
+        visit: impl FnMut(EntryRef<'_>) -> ControlFlow<()>,
+    ) {
+        self.core.visit_in_memory(group, range, visit);
     }
 
     /// Streams the entries of `range` that are visible now, in index order. Payloads may share

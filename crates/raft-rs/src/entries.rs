@@ -6,7 +6,7 @@ use raft::eraftpb::{Entry, EntryType};
 
 use crate::{Error, LogStore, log_id};
 use raftlog_fastlog::Batch;
-use raftlog_model::AsEntryRef;
+use raftlog_model::{AsEntryRef, EntryRef};
 use raftlog_store_core::codec::{Flavor, RaftCommand, ValueCodec};
 
 /// Room for the note of a command without a context.
@@ -41,6 +41,12 @@ impl LogStore {
     /// Adds nothing and returns `false` unless all `entries` are commands.
     fn add_commands(&self, batch: &mut Batch, entries: &[Entry]) -> Result<bool, Error> {
         let mut notes = Vec::with_capacity(entries.len() * NOTE_BYTES);
+        if let [entry] = entries {
+            let Some(command) = command_of(entry) else { return Ok(false) };
+            command.put_note(&mut notes);
+            batch.append_borrowed(self.group.number(), &[command.entry(&notes)])?;
+            return Ok(true);
+        }
         let mut commands = Vec::with_capacity(entries.len());
         for entry in entries {
             let Some(command) = command_of(entry) else { return Ok(false) };
@@ -57,19 +63,24 @@ impl LogStore {
 
     /// The entry of raft-rs for a `stored` one, and the length of its row.
     pub(crate) fn entry_of(&self, stored: &raftlog_model::Entry) -> Result<(Entry, u64), Error> {
-        if self.has_rows_of_raft_rs()
-            && let Some(command) = RaftCommand::of(&stored.as_entry_ref())
-        {
-            let mut entry = Entry::default();
-            entry.index = command.id().index.0;
-            entry.term = command.id().term.0;
-            entry.data = command.data.to_vec().into();
-            if !command.context.is_empty() {
-                entry.context = command.context.to_vec().into();
-            }
-            return Ok((entry, command.row_bytes()));
+        if let Some(command) = self.command_in(&stored.as_entry_ref()) {
+            return Ok(command);
         }
         let row = self.group.row(stored)?;
         Ok((self.decoded("an entry", &row)?, row.len() as u64))
+    }
+
+    /// Like [`LogStore::entry_of`], but `None` unless the entry is a command.
+    #[inline]
+    pub(crate) fn command_in(&self, stored: &EntryRef<'_>) -> Option<(Entry, u64)> {
+        let command = RaftCommand::of(stored).filter(|_| self.has_rows_of_raft_rs())?;
+        let mut entry = Entry::default();
+        entry.index = command.id().index.0;
+        entry.term = command.id().term.0;
+        entry.data = command.data.to_vec().into();
+        if !command.context.is_empty() {
+            entry.context = command.context.to_vec().into();
+        }
+        Some((entry, command.row_bytes()))
     }
 }

@@ -1,11 +1,13 @@
 //! Implements `Storage`, the trait through which raft-rs reads the log.
 
+use std::num::NonZeroU64;
+use std::ops::ControlFlow;
+
 use protobuf::Message;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::{Error, LogStore, decode, decode_known, log_id};
-use raftlog_fastlog::Position;
 use raftlog_model::{Candidate, IndexRange, LogIndex, Term};
 use raftlog_store_core::formats::embedded::Record;
 
@@ -13,6 +15,37 @@ use raftlog_store_core::formats::embedded::Record;
 const SHORT_READ_ENTRIES: u64 = 32;
 
 type StoredEntry = Result<raftlog_model::Entry, raftlog_fastlog::Error>;
+
+/// The answer to `Storage::entries`, as far as it is read.
+struct LimitedEntries {
+    entries: Vec<Entry>,
+    /// The entries that are still wanted.
+    rest: Option<IndexRange>,
+    bytes: u64,
+    bytes_max: u64,
+}
+
+impl LimitedEntries {
+    fn new(range: IndexRange, bytes_max: u64) -> LimitedEntries {
+        let entries = Vec::with_capacity(range.count().min(SHORT_READ_ENTRIES) as usize);
+        LimitedEntries { entries, rest: Some(range), bytes: 0, bytes_max }
+    }
+
+    /// Adds the next entry, unless it exceeds the size, or a compaction has removed the one before it.
+    #[inline]
+    fn add(&mut self, entry: Entry, row_bytes: u64) -> ControlFlow<()> {
+        let Some(rest) = self.rest.take() else { return ControlFlow::Break(()) };
+        self.bytes = self.bytes.saturating_add(row_bytes);
+        // raft-rs wants at least one entry, however large it is.
+        let is_too_much = self.bytes > self.bytes_max && !self.entries.is_empty();
+        if is_too_much || entry.index != rest.first().0 {
+            return ControlFlow::Break(());
+        }
+        self.entries.push(entry);
+        self.rest = rest.first().next().and_then(|next| IndexRange::new(next, rest.last()));
+        ControlFlow::Continue(())
+    }
+}
 
 fn failed(error: impl Into<Error>) -> raft::Error {
     StorageError::Other(Box::new(error.into())).into()
@@ -66,13 +99,8 @@ impl LogStore {
 
     /// The index before the first entry that raft-rs may read, and its term. This is usually the last
     /// compacted entry, but a log from redb may not record that entry.
-    #[inline]
     pub(crate) fn base(&self) -> (u64, Option<Term>) {
-        self.base_at(&self.group.position())
-    }
-
-    #[inline]
-    fn base_at(&self, position: &Position) -> (u64, Option<Term>) {
+        let position = self.group.position();
         let covered = position.compacted.or(position.snapshot).unwrap_or(log_id(0, 0));
         match position.bounds.map(IndexRange::first) {
             // The log is complete.
@@ -129,36 +157,36 @@ impl Storage for LogStore {
         max_size: impl Into<Option<u64>>,
         _context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
-        let position = self.group.position();
-        let (base, _) = self.base_at(&position);
-        if low <= base {
+        if low < self.first_index()? {
             return Err(StorageError::Compacted.into());
         }
-        let last = position.bounds.map_or(base, |bounds| bounds.last().0);
-        if high > last.saturating_add(1) {
+        if high > self.last_index()?.saturating_add(1) {
             return Err(StorageError::Unavailable.into());
         }
         let Some(range) = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1))) else {
             return Ok(Vec::new());
         };
-        let limit = max_size.into().unwrap_or(u64::MAX);
-        let mut size = 0;
-        let mut entries: Vec<Entry> = Vec::new();
-        for stored in self.stored_entries(range) {
-            let stored = stored.map_err(|error| self.unreadable(low, error))?;
-            let (entry, row_bytes) = self.entry_of(&stored).map_err(failed)?;
-            size += row_bytes;
-            // raft-rs wants at least one entry, however large it is.
-            if size > limit && !entries.is_empty() {
-                break;
+        let mut found = LimitedEntries::new(range, max_size.into().unwrap_or(u64::MAX));
+        self.group.engine().visit_in_memory(self.group.number(), range, |stored| {
+            match self.command_in(&stored) {
+                Some((entry, row_bytes)) => found.add(entry, row_bytes),
+                None => ControlFlow::Break(()),
             }
-            entries.push(entry);
+        });
+        if let Some(rest) = found.rest {
+            for stored in self.stored_entries(rest) {
+                let stored = stored.map_err(|error| self.unreadable(low, error))?;
+                let (entry, row_bytes) = self.entry_of(&stored).map_err(failed)?;
+                if found.add(entry, row_bytes).is_break() {
+                    break;
+                }
+            }
         }
         // A compaction may have removed the first entries since the check above.
-        if entries.first().is_none_or(|first| first.index != low) {
+        if found.entries.is_empty() {
             return Err(self.unreadable(low, raftlog_fastlog::Error::Gone { index: LogIndex(low) }));
         }
-        Ok(entries)
+        Ok(found.entries)
     }
 
     #[inline]
@@ -176,11 +204,15 @@ impl Storage for LogStore {
 
     #[inline]
     fn first_index(&self) -> raft::Result<u64> {
-        Ok(self.base().0.saturating_add(1))
+        let usual = self.group.watch().first_uncovered();
+        Ok(usual.map_or_else(|| self.base().0.saturating_add(1), NonZeroU64::get))
     }
 
     #[inline]
     fn last_index(&self) -> raft::Result<u64> {
+        if let Some(last) = self.group.watch().last_entry() {
+            return Ok(last.get());
+        }
         Ok(self.group.bounds().map_or_else(|| self.base().0, |bounds| bounds.last().0))
     }
 

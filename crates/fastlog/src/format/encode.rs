@@ -91,6 +91,8 @@ const ENTRY_HEAD_BYTES_MIN: usize = 3;
 const COPY_FRAME_BYTES: usize = 4 << 10;
 /// Approximate size of a frame header plus one record header.
 const RECORD_OVERHEAD_BYTES: usize = FRAME_HEADER_BYTES + 32;
+/// Approximate size of the record of a hard state, which often follows entries.
+const HARD_STATE_BYTES: usize = 32;
 
 /// The header fields that chain a frame to the log before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -305,7 +307,7 @@ impl Payload {
         let frames = (content_bytes / FRAME_PAYLOAD_TARGET).saturating_mul(2) + 1;
         let head_bytes = entries.len().saturating_mul(ENTRY_HEAD_BYTES);
         let head_bytes = head_bytes.saturating_add(frames.saturating_mul(RECORD_OVERHEAD_BYTES));
-        let needed = content_bytes.saturating_add(head_bytes);
+        let needed = content_bytes.saturating_add(head_bytes).saturating_add(HARD_STATE_BYTES);
         if self.bytes.capacity() == 0 {
             let reusable = REUSABLE.try_with(Cell::take).unwrap_or_default();
             // A small batch must not tie up a large buffer while it is queued.

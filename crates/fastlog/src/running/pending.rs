@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::error::Refusal;
-use crate::format::{GroupNo, TooLarge};
+use crate::format::{BATCH_BYTES_MAX, GroupNo, TooLarge};
 use crate::options::Options;
 use crate::running::committed::{GroupPosition, RemovedEntries};
 use crate::running::stale_tail::{Replacement, Replacements, first_removed, stale_after};
@@ -221,7 +221,7 @@ impl PendingGroups {
             let limit = usize::try_from(self.entry_bytes_max).unwrap_or(usize::MAX);
             return Err(TooLarge { what: "entry", len: batch.largest_bytes, limit }.into());
         }
-        if self.continues_group(batch, context.op) {
+        if self.continues_group(batch, context) {
             return Ok(Checked { is_vote: false, changes_more_than_commits: true });
         }
         let checked = self.check_effects(batch, context);
@@ -233,19 +233,40 @@ impl PendingGroups {
         checked
     }
 
-    /// The usual case: the batch only appends after the last entry of a group. If so, this records it.
+    /// The usual case: the batch appends after the last entry of a group, and at most moves the commit index of
+    /// that group too. If so, this records it.
     #[inline(always)]
-    fn continues_group(&mut self, batch: &Batch, op: OpNo) -> bool {
-        if let [Effect { group, change: Change::Append(range) }] = batch.effects.as_slice()
-            && let Some(TrackedGroup { pending, .. }) = self.groups.get_mut(*group)
-            && pending.stale_from.is_none()
-            && let Some(extent) = &mut pending.extent
-            && extent.extend(*range)
-        {
-            pending.entries_op = op;
-            return true;
+    fn continues_group(&mut self, batch: &mut Batch, context: &Context) -> bool {
+        let [Effect { group, change: Change::Append(range) }, further @ ..] =
+            batch.effects.as_slice()
+        else {
+            return false;
+        };
+        let Some(TrackedGroup { pending, .. }) = self.groups.get_mut(*group) else { return false };
+        let Some(mut extent) = pending.extent else { return false };
+        if pending.stale_from.is_some() || !extent.extend(*range) {
+            return false;
         }
-        false
+        match further {
+            [] => {}
+            [Effect { group: of_commit, change: Change::SetCommit(commit) }]
+                if of_commit == group
+                    && pending.vote_op <= context.durable
+                    && (batch.bytes() as u64) < BATCH_BYTES_MAX / 2 =>
+            {
+                let Some(hard) = &mut pending.hard else { return false };
+                let after = HardState { commit: *commit, ..HardState::clone(hard) };
+                if batch.payload.hard_state(*group, &after).is_err() {
+                    return false;
+                }
+                batch.added_bytes = 0;
+                *Arc::make_mut(hard) = after;
+            }
+            _ => return false,
+        }
+        pending.extent = Some(extent);
+        pending.entries_op = context.op;
+        true
     }
 
     #[inline(never)]
@@ -434,8 +455,11 @@ impl PendingGroups {
     /// Records that a batch which passed [`PendingGroups::check`] is accepted as the operation `op`.
     /// For `watermarks`, see [`GroupOps::push`].
     pub(super) fn record_accepted(&mut self, batch: &Batch, op: OpNo, watermarks: &[OpNo]) {
+        let mut previous_group = None;
         for Effect { group, change } in batch.effects.as_slice() {
-            if let Some(tracked) = self.groups.get_mut(*group) {
+            if previous_group.replace(*group) != Some(*group)
+                && let Some(tracked) = self.groups.get_mut(*group)
+            {
                 tracked.ops.push(op, watermarks);
             }
             match change {

@@ -115,13 +115,14 @@ pub(crate) enum StatePart {
     Key(Vec<u8>),
 }
 
-/// Effects in the order of their operations. Most batches have a single effect, which needs no
+/// Effects in the order of their operations. Most batches have one or two effects, which need no
 /// allocation.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Effects {
     #[default]
     None,
     One(Effect),
+    Two([Effect; 2]),
     Many(Vec<Effect>),
 }
 
@@ -136,15 +137,15 @@ impl Effects {
     }
 
     fn push_further(&mut self, effect: Effect) {
-        let all = match std::mem::take(self) {
-            Effects::None => vec![effect],
-            Effects::One(first) => vec![first, effect],
+        *self = match std::mem::take(self) {
+            Effects::None => Effects::One(effect),
+            Effects::One(first) => Effects::Two([first, effect]),
+            Effects::Two([first, second]) => Effects::Many(vec![first, second, effect]),
             Effects::Many(mut all) => {
                 all.push(effect);
-                all
+                Effects::Many(all)
             }
         };
-        *self = Effects::Many(all);
     }
 
     #[inline(always)]
@@ -152,6 +153,7 @@ impl Effects {
         match self {
             Effects::None => &[],
             Effects::One(only) => std::slice::from_ref(only),
+            Effects::Two(both) => both,
             Effects::Many(all) => all,
         }
     }

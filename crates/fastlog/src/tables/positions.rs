@@ -3,11 +3,13 @@
 //! A Raft library asks for the ends of its log dozens of times for each entry. The tables update a watched
 //! position after each batch, so it never differs from what other reads see, whoever has written the batch.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::format::GroupNo;
 use crate::support::group_map::GroupMap;
-use crate::support::threads::{Mutex, lock};
+use crate::support::threads::{AtomicU64, Mutex, lock};
 use crate::tables::groups::Group;
 use raftlog_model::{HardState, IndexRange, LogId, LogIndex, LogState, Term};
 
@@ -38,32 +40,54 @@ struct Watched {
     hard: HardState,
 }
 
+#[derive(Default)]
+struct Shared {
+    watched: Mutex<Option<Watched>>,
+    /// The two numbers that are asked for most often, or 0.
+    first_uncovered: AtomicU64,
+    last: AtomicU64,
+}
+
 /// The current position and HardState of a group. Both are `None` unless the group exists.
 #[derive(Clone, Default)]
-pub struct PositionWatch(Arc<Mutex<Option<Watched>>>);
+pub struct PositionWatch(Arc<Shared>);
 
 impl PositionWatch {
     /// For a group that is yet to be created with this `state`. It never changes.
     pub fn of_draft(state: &LogState) -> PositionWatch {
         let LogState { bounds, compacted, .. } = *state;
         let position = Position { bounds, compacted, snapshot: state.snapshot_id(), newest: None };
-        PositionWatch(Arc::new(Mutex::new(Some(Watched { position, hard: state.hard.clone() }))))
+        let watch = PositionWatch::default();
+        watch.set(Some(Watched { position, hard: state.hard.clone() }));
+        watch
     }
 
     /// Where the log of the group begins and ends.
     #[inline]
     pub fn position(&self) -> Option<Position> {
-        lock(&self.0).as_ref().map(|watched| watched.position)
+        lock(&self.0.watched).as_ref().map(|watched| watched.position)
     }
 
     /// The term, the vote and the commit index.
     #[inline]
     pub fn hard_state(&self) -> Option<HardState> {
-        lock(&self.0).as_ref().map(|watched| watched.hard.clone())
+        lock(&self.0.watched).as_ref().map(|watched| watched.hard.clone())
+    }
+
+    /// The first entry, if it comes after the compacted entries, or else after the snapshot. Takes no lock.
+    #[inline]
+    pub fn first_uncovered(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.0.first_uncovered.load(Ordering::Acquire))
+    }
+
+    /// The last entry, unless it has the index 0. Takes no lock.
+    #[inline]
+    pub fn last_entry(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.0.last.load(Ordering::Acquire))
     }
 
     fn update(&self, group: Option<&Group>) {
-        *lock(&self.0) = group.map(|group| Watched {
+        self.set(group.map(|group| Watched {
             position: Position {
                 bounds: group.bounds,
                 compacted: group.compacted,
@@ -71,7 +95,19 @@ impl PositionWatch {
                 newest: group.entries.newest_of_one_term(),
             },
             hard: group.hard.clone(),
-        });
+        }));
+    }
+
+    #[inline]
+    fn set(&self, new: Option<Watched>) {
+        let position = new.as_ref().map(|new| new.position).unwrap_or_default();
+        let covered = position.compacted.or(position.snapshot).map(|id| id.index);
+        let first = position.bounds.map(IndexRange::first).filter(|first| Some(*first) > covered);
+        let last = position.bounds.map(IndexRange::last);
+        let mut watched = lock(&self.0.watched);
+        *watched = new;
+        self.0.first_uncovered.store(first.unwrap_or_default().0, Ordering::Release);
+        self.0.last.store(last.unwrap_or_default().0, Ordering::Release);
     }
 }
 

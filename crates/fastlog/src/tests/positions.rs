@@ -65,6 +65,10 @@ fn assert_is_current(watch: &PositionWatch, log: &FastLog, group: GroupNo) {
         (position.bounds, position.compacted, position.snapshot),
         (state.bounds, state.compacted, state.snapshot_id())
     );
+    let first = watch.first_uncovered().map(|first| LogIndex(first.get()));
+    assert!(first.is_none() || first == state.bounds.map(IndexRange::first));
+    let last = watch.last_entry().map(|last| LogIndex(last.get()));
+    assert_eq!(last, state.bounds.map(IndexRange::last));
     assert_eq!(watch.hard_state(), Some(state.hard));
     for index in (0..=log.last_index(group).unwrap_or_default().0 + 3).map(LogIndex) {
         if let Some(term) = position.recent_term(index) {

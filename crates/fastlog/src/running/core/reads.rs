@@ -1,6 +1,7 @@
 //! Reads from a running log. Entries in memory are read without touching a file, and without the lock
 //! if they are in a [run](crate::read::runs). Other entries are read by a [`RangeReader`].
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::Core;
@@ -12,7 +13,7 @@ use crate::read::range::{Lookup, RangeReader, Source};
 use crate::running::chore::Chore;
 use crate::running::state::State;
 use crate::tables::index::{Chunk, Span};
-use raftlog_model::{Entry, IndexRange, LogIndex, SharedBytes, Term};
+use raftlog_model::{Entry, EntryRef, IndexRange, LogIndex, SharedBytes, Term};
 
 /// A span whose frame is in the cache.
 struct CachedSpan {
@@ -21,6 +22,28 @@ struct CachedSpan {
     wanted: IndexRange,
     /// The records of the span's frame.
     records: SharedBytes,
+}
+
+impl CachedSpan {
+    /// Decodes the wanted entries. `None` if that fails, or if `visit` returns `None`.
+    #[inline]
+    fn walk(&self, mut visit: impl FnMut(EntryView) -> Option<()>) -> Option<()> {
+        let CachedSpan { span, wanted, records } = self;
+        let mut at = usize::try_from(span.at).ok()?;
+        let mut skip = wanted.first().0 - span.range.first().0;
+        for index in (wanted.first().0..=wanted.last().0).map(LogIndex) {
+            let view = EntryView::decode_after(records, at, skip, index, span.shape.term).ok()?;
+            at = view.span.end;
+            skip = 0;
+            visit(view)?;
+        }
+        Some(())
+    }
+
+    /// The part of `range` after this span.
+    fn rest_of(&self, range: IndexRange) -> Option<IndexRange> {
+        IndexRange::new(self.span.range.last().next()?, range.last())
+    }
 }
 
 impl Core {
@@ -87,6 +110,28 @@ impl Core {
         decode(spans)
     }
 
+    /// Calls `visit` for the entries of `range`, until one is missing or is not in memory. The lock is not held
+    /// meanwhile.
+    #[inline]
+    pub(crate) fn visit_in_memory(
+        &self,
+        group: GroupNo,
+        range: IndexRange,
+        mut visit: impl FnMut(EntryRef<'_>) -> ControlFlow<()>,
+    ) {
+        let mut left = Some(range);
+        while let Some(range) = left {
+            let Some(cached) = first_span_in_memory(&mut self.state(), group, range) else {
+                return;
+            };
+            let walked = cached.walk(|view| {
+                let bytes = |range| cached.records.get(range).unwrap_or_default();
+                visit(view.into_ranges().map(bytes)).continue_value()
+            });
+            left = walked.and_then(|()| cached.rest_of(range));
+        }
+    }
+
     /// A reader for the entries of `range` that a group has; `None` if it has none of them.
     pub(crate) fn range_reader(
         self: &Arc<Self>,
@@ -113,33 +158,43 @@ impl Core {
 /// They are collected under one lock, so no write falls between two.
 fn spans_in_memory(
     state: &mut State,
-    group: GroupNo,
+    number: GroupNo,
     range: IndexRange,
 ) -> Option<Vec<CachedSpan>> {
     let mut spans = Vec::new();
-    let Some(group) = state.tables.group(group) else { return Some(spans) };
+    let Some(group) = state.tables.group(number) else { return Some(spans) };
     let mut left = group.bounds.and_then(|bounds| bounds.intersection(range));
     while let Some(range) = left {
-        let span = group.entries.span(range.first())?;
-        let (span, block) = state.cache.find_entry(span, range.first())?;
-        let records = block.records(span.frame)?;
-        spans.push(CachedSpan { span, wanted: span.range.intersection(range)?, records });
-        left = span.range.last().next().and_then(|next| IndexRange::new(next, range.last()));
+        let cached = first_span_in_memory(state, number, range)?;
+        left = cached.rest_of(range);
+        spans.push(cached);
     }
     Some(spans)
 }
 
+/// The span with the first entry of `range`; `None` if the group lacks that entry, or it is not in the cache.
+fn first_span_in_memory(
+    state: &mut State,
+    group: GroupNo,
+    range: IndexRange,
+) -> Option<CachedSpan> {
+    let group = state.tables.group(group)?;
+    if !group.bounds?.contains(range.first()) {
+        return None;
+    }
+    let (span, block) =
+        state.cache.find_entry(group.entries.span(range.first())?, range.first())?;
+    let records = block.records(span.frame)?;
+    Some(CachedSpan { span, wanted: span.range.intersection(range)?, records })
+}
+
 fn decode(spans: Vec<CachedSpan>) -> Option<Vec<Entry>> {
     let mut entries = Vec::with_capacity(spans.len());
-    for CachedSpan { span, wanted, records } in spans {
-        let mut at = usize::try_from(span.at).ok()?;
-        let mut skip = wanted.first().0 - span.range.first().0;
-        for index in (wanted.first().0..=wanted.last().0).map(LogIndex) {
-            let view = EntryView::decode_after(&records, at, skip, index, span.shape.term).ok()?;
-            at = view.span.end;
-            skip = 0;
-            entries.push(view.to_entry(&records)?);
-        }
+    for cached in spans {
+        cached.walk(|view| {
+            entries.push(view.to_entry(&cached.records)?);
+            Some(())
+        })?;
     }
     Some(entries)
 }
