@@ -72,6 +72,7 @@ fn without_a_wait_the_flush_begins_after_the_time_of_a_sync_and_within_5_ms() {
     let node = Node::after_pass(4, Duration::ZERO);
     assert!(node.is_synced_after(SYNC_TIME, &node.submit(0)));
 
+    let node = Node::after_pass(4, Duration::ZERO);
     let first = node.submit(0);
     for group in 1..25 {
         assert!(!node.is_synced_after(SYNC_TIME / 2, &first));

@@ -175,10 +175,11 @@ fn a_callback_of_a_purge_can_close_the_log_while_other_threads_want_to_purge() {
         let archive = Hook(Mutex::new(Some(submit)));
         *log.core.archive.lock().expect("no panic") = Some(Arc::new(archive));
 
-        assert!(matches!(log.purge(), Err(Error::Closed)));
-        let (closed, other_purge) = receiver.try_recv().expect("the purge has called the callback");
+        // The callback runs on a thread of the log, so either purge may end before the close.
+        assert!(matches!(log.purge(), Ok(_) | Err(Error::Closed)));
+        let (closed, other_purge) = receiver.recv().expect("the purge has caused the callback");
         closed.expect("closed");
-        assert!(matches!(other_purge.join().expect("ended"), Err(Error::Closed)));
+        assert!(matches!(other_purge.join().expect("ended"), Ok(_) | Err(Error::Closed)));
         let log = sim_log(&fs, &options()).expect("opens");
         assert!(log.recovery().clean);
         assert_eq!(all_entries(&log, group), [entry(next, 1, 1)]);
