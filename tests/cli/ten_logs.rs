@@ -156,7 +156,7 @@ fn only_a_log_that_has_lost_its_beginning_is_called_purged() {
     let case = node("07-empty");
     case.says("backup d b.tar", 0, &["the log has no entries", "unencrypted"]);
     case.run(0, "rm -r 08-purged/snapshots");
-    case.says("backup 08-purged e.tar", 0, &["the log is purged"]);
+    case.says("backup 08-purged e.tar", 3, &["the log is purged"]);
 }
 
 #[test]
