@@ -92,3 +92,23 @@ fn a_state_machine_in_a_key_needs_its_current_file_after_a_purge() {
         }
     }
 }
+
+#[test]
+fn the_upgrade_steps_for_scripts_work_on_a_node_of_the_release() {
+    let case = unpacked("openraft-import-redb");
+    case.raftlog(3, "backup n without-state.tar");
+    case.out("backup n b.tar --alone");
+
+    let case = unpacked("raft-rs-import-redb");
+    case.run(0, "echo old > n/own.bin; raftlog backup n b.tar; echo new > n/own.bin");
+    case.raftlog(12, "restore b.tar n --in-place");
+    case.out("restore b.tar n --in-place --allow-loss");
+    case.run(0, "raftlog rollback n; mkdir disk; mv n/raft.redb disk; ln -s $PWD/disk/raft.redb n");
+    for change in ["migrate n --in-place", "rollback n"] {
+        case.raftlog(12, change);
+        case.out(&format!("{change} --allow-loss other-files"));
+    }
+    case.run(0, "cp -aL n copy; raftlog migrate copy/raft.redb copy/kept --to fastlog");
+    let report = case.report(0, "migrate copy/raft.redb copy/kept --in-place");
+    assert_eq!(report["result"]["keeps_existing_log"], true);
+}
