@@ -11,10 +11,12 @@ use raftlog_fastlog::policy::Ack;
 ///
 /// It is done only when all earlier writes of its group are, so they may be awaited in any order.
 ///
-/// A log with a single group begins each write at once. With many groups, writes gather: the first wait or poll
-/// writes them all, with one sync. If nobody waits, a `Ready` begins at most the duration of a sync after the last
-/// one, and within 5 ms. It begins at once if the node's previous wait was for a single `Ready`. Other writes
-/// begin half a second after the last submission, and at the latest after five seconds.
+/// The `Ready`s of many groups gather: the first wait or poll writes them all, with one sync. If nobody waits, that
+/// write begins at most the duration of a sync after the last `Ready`, and within 5 ms. A lone `Ready` begins at
+/// once, or with the wait if the node is busy and has waited right after its previous one.
+///
+/// Other writes begin at once if the log has a single group. With many groups they gather too, and if nobody
+/// waits, they begin half a second after the last submission, and at the latest after five seconds.
 #[must_use = "wait for it before the node acts on the write, or sends the persisted messages of a Ready"]
 #[non_exhaustive]
 pub struct Persisting {

@@ -203,7 +203,7 @@ impl FastLog {
     }
 
     /// Like [`FastLog::submit`], for a caller that may submit a batch for each of many groups before it waits.
-    /// If it did so before its previous wait, the flush begins at its next wait, and otherwise at most the
+    /// If it did so before its previous wait, or if it is busy and waits at once, the flush begins at its next wait, and otherwise at most the
     /// duration of a sync after its last batch, and within 5 ms.
     ///
     /// # Errors

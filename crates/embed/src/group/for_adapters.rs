@@ -48,9 +48,6 @@ impl Group {
 
     /// Like [`Group::submit`], for a `Ready`. Those of several groups share their write.
     pub fn submit_ready(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
-        if !self.log.has_many_groups() {
-            return self.submit(batch, mark);
-        }
         Ok(self.add_awaited_write(self.engine().submit_gathered(batch)?, mark))
     }
 

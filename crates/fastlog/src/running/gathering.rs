@@ -3,6 +3,9 @@
 //!
 //! Nothing says whether a batch is the last of its pass, so the previous pass decides. If that had a single
 //! batch, the flush begins at once. Otherwise it is held until somebody waits, or until the batches stop coming.
+//!
+//! A *busy* node has waited right after its previous pass, and begins the next one soon. It flushes for itself,
+//! sooner than a thread could wake up. So the log's thread is not woken for each pass, but looks at intervals.
 
 use std::time::Duration;
 
@@ -13,6 +16,8 @@ pub(super) const AGE_MAX: Duration = Duration::from_millis(5);
 const OTHER_WORK_MIN: Duration = Duration::from_micros(20);
 /// The flush for such a node waits only for `1 / PAUSE_DIVISOR` of the duration of a sync.
 const PAUSE_DIVISOR: u32 = 4;
+/// A node is busy until this many times the duration of a sync after its last batch.
+const BUSY_SYNCS: u32 = 3;
 
 #[derive(Default)]
 pub(crate) struct Gathering {
@@ -30,15 +35,24 @@ impl Gathering {
     /// Records a batch. Returns how long its flush waits for the next one, or `None` if it begins now.
     #[inline]
     pub(super) fn record_batch(&mut self, now: Duration) -> Option<Duration> {
+        let is_busy = self.interval_of_looks(now).is_some();
         self.batches += 1;
         self.last_arrival = now;
-        if self.previous_batches <= 1 {
-            return None;
+        if self.did_other_work {
+            return (self.batches < self.previous_batches).then(|| self.sync_time / PAUSE_DIVISOR);
         }
-        if !self.did_other_work {
-            return Some(self.sync_time);
-        }
-        (self.batches < self.previous_batches).then(|| self.sync_time / PAUSE_DIVISOR)
+        let is_awaited_alone = is_busy && self.batches == 1;
+        (self.previous_batches > 1 || is_awaited_alone).then_some(self.sync_time)
+    }
+
+    /// How often the log's thread looks for batches while the node is busy.
+    #[inline]
+    pub(super) fn interval_of_looks(&self, now: Duration) -> Option<Duration> {
+        let is_busy = self.previous_batches > 0
+            && !self.did_other_work
+            && self.sync_time <= AGE_MAX
+            && now < self.last_arrival.saturating_add(self.sync_time * BUSY_SYNCS);
+        is_busy.then_some(self.sync_time)
     }
 
     /// Records that somebody waits. `now` is only called if that ends a pass.
@@ -48,7 +62,6 @@ impl Gathering {
             return;
         }
         self.previous_batches = std::mem::take(&mut self.batches);
-        self.did_other_work =
-            self.previous_batches > 1 && now().saturating_sub(self.last_arrival) >= OTHER_WORK_MIN;
+        self.did_other_work = now().saturating_sub(self.last_arrival) >= OTHER_WORK_MIN;
     }
 }

@@ -165,6 +165,11 @@ impl EntryIndex {
 
     /// The chunk that contains the entry `index`.
     pub(crate) fn chunk(&self, index: LogIndex) -> Option<&Arc<Chunk>> {
+        if let Some(newest) = self.chunks.back()
+            && newest.first <= index
+        {
+            return Some(&newest.chunk).filter(|chunk| index <= chunk.last);
+        }
         // First guess the chunk's position by assuming that each span has one entry. If the guess
         // is wrong, use a binary search.
         let first = self.chunks.front()?.first;

@@ -47,8 +47,12 @@ impl Node {
 
 #[test]
 fn a_lone_batch_begins_at_once() {
-    for batches in [0, 1] {
-        let node = Node::after_pass(batches, Duration::ZERO);
+    let other_work = Duration::from_micros(100);
+    for (batches, work, rest) in
+        [(0, Duration::ZERO, 0), (1, other_work, 0), (1, Duration::ZERO, 3)]
+    {
+        let node = Node::after_pass(batches, work);
+        node.clock.advance(SYNC_TIME * rest);
         assert!(node.is_synced_after(Duration::ZERO, &node.submit(0)));
     }
 }
@@ -100,5 +104,13 @@ fn a_held_batch_does_not_delay_a_pass() {
     hold();
     let ticket = node.submit(0);
     hold();
+    assert!(node.is_synced_after(SYNC_TIME, &ticket));
+}
+
+#[test]
+fn a_busy_node_flushes_its_lone_batch_itself() {
+    let node = Node::after_pass(1, Duration::ZERO);
+    let ticket = node.submit(0);
+    assert!(!node.is_synced_after(Duration::ZERO, &ticket));
     assert!(node.is_synced_after(SYNC_TIME, &ticket));
 }

@@ -223,6 +223,9 @@ impl Core {
                 self.follow_activity(&mut state, now);
             }
             let sleep_max = match chore {
+                Chore::Flush if let Some(interval) = state.gathering.interval_of_looks(now) => {
+                    interval
+                }
                 _ if !state.chore_threads.is_dormant => SLEEP_MAX,
                 Chore::Sync => DORMANT_CHECK_INTERVAL,
                 _ => DORMANT_SLEEP,
