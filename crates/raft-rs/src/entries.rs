@@ -74,10 +74,9 @@ impl LogStore {
     #[inline]
     pub(crate) fn command_in(&self, stored: &EntryRef<'_>) -> Option<(Entry, u64)> {
         let command = RaftCommand::of(stored).filter(|_| self.has_rows_of_raft_rs())?;
-        let mut entry = Entry::default();
-        entry.index = command.id().index.0;
-        entry.term = command.id().term.0;
-        entry.data = command.data.to_vec().into();
+        let id = command.id();
+        let data = command.data.to_vec().into();
+        let mut entry = Entry { index: id.index.0, term: id.term.0, data, ..Entry::default() };
         if !command.context.is_empty() {
             entry.context = command.context.to_vec().into();
         }

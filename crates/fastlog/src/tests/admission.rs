@@ -262,6 +262,7 @@ fn small_keys_and_new_groups_cannot_leave_a_log_full() {
 }
 
 #[test]
+#[expect(clippy::result_large_err, reason = "`try_submit` hands the batch back")]
 fn other_groups_cannot_keep_a_snapshot_out_of_a_full_log() {
     for setting in settings() {
         let (_, log) = setting.create();

@@ -1,5 +1,7 @@
 //! What a log does between rare writes.
 
+#![allow(clippy::disallowed_methods, reason = "real threads sleep in real time")]
+
 use std::time::Instant;
 
 use super::modes::{count_syncs, log_with_clock};

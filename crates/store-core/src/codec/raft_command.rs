@@ -93,7 +93,7 @@ mod tests {
     use raftlog_model::{AsEntryRef, Entry, LogIndex, SharedBytes, Term};
 
     fn number() -> impl Strategy<Value = u64> {
-        (any::<u64>(), 0..64).prop_map(|(number, shift)| (number >> shift).max(1))
+        (any::<u64>(), 0..64_u32).prop_map(|(number, shift)| (number >> shift).max(1))
     }
 
     proptest! {
@@ -113,7 +113,8 @@ mod tests {
             let command = RaftCommand::new(plain.id(), &data, &context).expect("complete");
             let mut notes = vec![7];
             command.put_note(&mut notes);
-            prop_assert_eq!(command.entry(&notes[1..]), of_row.as_entry_ref());
+            let direct = command.entry(&notes[1..]);
+            prop_assert_eq!(format!("{direct:?}"), format!("{:?}", of_row.as_entry_ref()));
             prop_assert_eq!(RaftCommand::of(&of_row.as_entry_ref()), Some(command));
             prop_assert_eq!(command.row_bytes(), row.len() as u64);
         }
