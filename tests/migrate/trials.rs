@@ -193,3 +193,25 @@ fn the_scripts_refuse_such_a_file_before_they_stop_the_node() {
     }
     case.run(0, "test -L live/raft.redb; raftlog verify live");
 }
+
+#[test]
+fn the_trial_of_an_earlier_cluster_does_not_take_the_place_of_a_shorter_log() {
+    let case = node();
+    let write = |last: u64, term: u64| {
+        let in_term = |(index, row): (u64, Vec<u8>)| {
+            let row = String::from_utf8(row).unwrap();
+            (index, row.replace("\"term\":3", &format!("\"term\":{term}")).into_bytes())
+        };
+        let rows = openraft_json(last).into_iter().map(in_term).collect();
+        let records = vec![("vote", openraft_vote(term, 1))];
+        case.remove("data/raft.redb");
+        write_redb(&case.path("data/raft.redb"), &[("logs", rows)], &[("meta", records)]);
+    };
+    write(40, 7);
+    case.out("migrate data/raft.redb data/raft.redb.fastlog --to fastlog");
+    write(10, 1);
+    let before = contents(&case.path("data"));
+    case.raftlog(12, "migrate data --in-place");
+    assert!(contents(&case.path("data")) == before);
+    case.run(0, "mv data/raft.redb.fastlog trial; raftlog migrate data --in-place");
+}

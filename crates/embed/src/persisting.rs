@@ -12,8 +12,8 @@ use raftlog_fastlog::policy::Ack;
 /// It is done only when all earlier writes of its group are, so they may be awaited in any order.
 ///
 /// The `Ready`s of many groups gather: the first wait or poll writes them all, with one sync. If nobody waits, that
-/// write begins at most the duration of a sync after the last `Ready`, and within 5 ms. A lone `Ready` begins at
-/// once, or with the wait if the node is busy and has waited right after its previous one.
+/// write begins at most the duration of a sync after the last `Ready`, and within 5 ms. If the previous wait was for
+/// a single `Ready`, the next one begins at once, unless the node is busy and has waited right after submitting.
 ///
 /// Other writes begin at once if the log has a single group. With many groups they gather too, and if nobody
 /// waits, they begin half a second after the last submission, and at the latest after five seconds.

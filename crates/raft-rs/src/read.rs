@@ -128,6 +128,39 @@ impl LogStore {
         Box::new(engine.entries(self.group.number(), range).map(|placed| Ok(placed?.entry)))
     }
 
+    fn read_entries(&self, low: u64, high: u64, bytes_max: u64) -> raft::Result<Vec<Entry>> {
+        if low < self.first_index()? {
+            return Err(StorageError::Compacted.into());
+        }
+        if high > self.last_index()?.saturating_add(1) {
+            return Err(StorageError::Unavailable.into());
+        }
+        let Some(range) = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1))) else {
+            return Ok(Vec::new());
+        };
+        let mut found = LimitedEntries::new(range, bytes_max);
+        self.group.engine().visit_in_memory(self.group.number(), range, |stored| {
+            match self.command_in(&stored) {
+                Some((entry, row_bytes)) => found.add(entry, row_bytes),
+                None => ControlFlow::Break(()),
+            }
+        });
+        if let Some(rest) = found.rest {
+            for stored in self.stored_entries(rest) {
+                let stored = stored.map_err(|error| self.unreadable(low, error))?;
+                let (entry, row_bytes) = self.entry_of(&stored).map_err(failed)?;
+                if found.add(entry, row_bytes).is_break() {
+                    break;
+                }
+            }
+        }
+        // A compaction may have removed the first entries since the check above.
+        if found.entries.is_empty() {
+            return Err(self.unreadable(low, raftlog_fastlog::Error::Gone { index: LogIndex(low) }));
+        }
+        Ok(found.entries)
+    }
+
     /// The stored snapshot. A log from redb may have only its metadata.
     pub(crate) fn stored_snapshot(&self) -> Result<Snapshot, Error> {
         let bytes = self.group.record(Record::Snapshot)?.unwrap_or_default();
@@ -157,36 +190,18 @@ impl Storage for LogStore {
         max_size: impl Into<Option<u64>>,
         _context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
-        if low < self.first_index()? {
-            return Err(StorageError::Compacted.into());
+        let bytes_max = max_size.into().unwrap_or(u64::MAX);
+        if high.saturating_sub(low) <= 1 {
+            return self.read_entries(low, high, bytes_max);
         }
-        if high > self.last_index()?.saturating_add(1) {
-            return Err(StorageError::Unavailable.into());
-        }
-        let Some(range) = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1))) else {
-            return Ok(Vec::new());
-        };
-        let mut found = LimitedEntries::new(range, max_size.into().unwrap_or(u64::MAX));
-        self.group.engine().visit_in_memory(self.group.number(), range, |stored| {
-            match self.command_in(&stored) {
-                Some((entry, row_bytes)) => found.add(entry, row_bytes),
-                None => ControlFlow::Break(()),
-            }
-        });
-        if let Some(rest) = found.rest {
-            for stored in self.stored_entries(rest) {
-                let stored = stored.map_err(|error| self.unreadable(low, error))?;
-                let (entry, row_bytes) = self.entry_of(&stored).map_err(failed)?;
-                if found.add(entry, row_bytes).is_break() {
-                    break;
-                }
+        // Another thread may replace entries during the read, which must not mix the old and the new ones.
+        loop {
+            let before = self.group.position();
+            let entries = self.read_entries(low, high, bytes_max);
+            if !self.group.position().was_truncated_since(&before) {
+                return entries;
             }
         }
-        // A compaction may have removed the first entries since the check above.
-        if found.entries.is_empty() {
-            return Err(self.unreadable(low, raftlog_fastlog::Error::Gone { index: LogIndex(low) }));
-        }
-        Ok(found.entries)
     }
 
     #[inline]

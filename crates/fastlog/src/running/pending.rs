@@ -8,7 +8,9 @@ use crate::error::Refusal;
 use crate::format::{BATCH_BYTES_MAX, GroupNo, TooLarge};
 use crate::options::Options;
 use crate::running::committed::{GroupPosition, RemovedEntries};
-use crate::running::stale_tail::{Replacement, Replacements, first_removed, stale_after};
+use crate::running::stale_tail::{
+    LowestCommits, Replacement, Replacements, first_removed, stale_after,
+};
 use crate::support::group_map::GroupMap;
 use crate::support::watermarks::{GroupOps, OpNo, Watermarks};
 use crate::tables::batch::{Batch, Change, Effect, GroupExtent};
@@ -275,9 +277,10 @@ impl PendingGroups {
         let mut changes = GroupChanges::default();
         let tables = context.tables;
         let removed = RemovedEntries::of(batch, |group| self.position(group, tables));
+        let commits = LowestCommits::of(batch.effects.as_slice());
         for effect in batch.effects.as_slice() {
             if !matches!(effect.change, Change::SetCommit(_) | Change::State { .. }) {
-                self.follow_tail(effect, context)?;
+                self.follow_tail(effect, &commits, context)?;
             }
             self.check_effect(effect, context, &mut checked, &mut changes)?;
         }
@@ -296,13 +299,17 @@ impl PendingGroups {
     }
 
     /// Records which entries `effect` replaces, and refuses it if it continues stale entries.
-    fn follow_tail(&mut self, effect: &Effect, context: &Context) -> Result<(), Refusal> {
+    fn follow_tail(
+        &mut self,
+        effect: &Effect,
+        commits: &LowestCommits<'_>,
+        context: &Context,
+    ) -> Result<(), Refusal> {
         let Effect { group, ref change } = *effect;
         let position = self.position(group, context.tables);
         let mut replaced = first_removed(change, GroupPosition { commit: None, ..position });
         if replaced.is_some() {
-            // A commit index of this batch fails with it.
-            let commit = self.commit_before_batch(group, context.tables).min(position.commit);
+            let commit = commits.certain(group, self.commit_before_batch(group, context.tables));
             replaced = first_removed(change, GroupPosition { commit, ..position });
         }
         if self.may_have_stale_entries
@@ -349,8 +356,11 @@ impl PendingGroups {
     /// Records that `batch` has failed before it was accepted.
     #[cold]
     pub(super) fn record_rejected(&mut self, batch: &Batch, tables: &Tables) {
+        let commits = LowestCommits::of(batch.effects.as_slice());
         for Effect { group, change } in batch.effects.as_slice() {
-            if let Some(first) = first_removed(change, self.position(*group, tables)) {
+            let position = self.position(*group, tables);
+            let commit = commits.certain(*group, position.commit);
+            if let Some(first) = first_removed(change, GroupPosition { commit, ..position }) {
                 self.mark_stale(*group, first);
             }
         }

@@ -4,12 +4,13 @@
 //! continues the new entries and commits them. On the old entries, that batch would commit those of a
 //! deposed leader. So the old entries are *stale* until a batch rewrites or removes them.
 
-use std::collections::VecDeque;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, VecDeque};
 
 use crate::format::GroupNo;
 use crate::running::committed::GroupPosition;
 use crate::support::watermarks::OpNo;
-use crate::tables::batch::Change;
+use crate::tables::batch::{Change, Effect};
 use raftlog_model::LogIndex;
 
 /// An accepted operation that removes the entries of a group from `first` on.
@@ -39,6 +40,37 @@ impl Replacements {
     /// Removes all replacements, and returns those after `written`, which have failed.
     pub(super) fn take_failed(&mut self, written: OpNo) -> Vec<Replacement> {
         self.0.drain(..).filter(|replacement| replacement.op > written).collect()
+    }
+}
+
+/// The lowest commit index that a batch sets for each group. A batch may replace the entries above it.
+pub(super) struct LowestCommits<'b> {
+    effects: &'b [Effect],
+    /// Few batches need it.
+    by_group: OnceCell<BTreeMap<GroupNo, Option<LogIndex>>>,
+}
+
+impl LowestCommits<'_> {
+    pub(super) fn of(effects: &[Effect]) -> LowestCommits<'_> {
+        LowestCommits { effects, by_group: OnceCell::new() }
+    }
+
+    /// The last entry of `group` that is right whether the batch fails or not, if `before` was committed before.
+    pub(super) fn certain(&self, group: GroupNo, before: Option<LogIndex>) -> Option<LogIndex> {
+        let by_group = self.by_group.get_or_init(|| {
+            let mut by_group = BTreeMap::new();
+            for Effect { group, change } in self.effects {
+                let commit = match change {
+                    Change::SetCommit(commit) => *commit,
+                    Change::SetHardState(hard) => hard.commit,
+                    _ => continue,
+                };
+                let lowest = by_group.entry(*group).or_insert(commit);
+                *lowest = commit.min(*lowest);
+            }
+            by_group
+        });
+        by_group.get(&group).map_or(before, |lowest| before.min(*lowest))
     }
 }
 

@@ -7,7 +7,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::format::GroupNo;
+use crate::format::{FramePlace, GroupNo};
 use crate::support::group_map::GroupMap;
 use crate::support::threads::{AtomicU64, Mutex, lock};
 use crate::tables::groups::Group;
@@ -24,9 +24,15 @@ pub struct Position {
     pub snapshot: Option<LogId>,
     /// Some of the newest entries, and the term that they all have.
     newest: Option<(IndexRange, Term)>,
+    last_truncation: Option<FramePlace>,
 }
 
 impl Position {
+    /// Whether entries at the end were removed or replaced since the `earlier` position.
+    pub fn was_truncated_since(&self, earlier: &Position) -> bool {
+        self.last_truncation != earlier.last_truncation
+    }
+
     /// The term of an entry, if it is among the newest. Otherwise only the log knows.
     #[inline]
     pub fn recent_term(&self, index: LogIndex) -> Option<Term> {
@@ -56,7 +62,8 @@ impl PositionWatch {
     /// For a group that is yet to be created with this `state`. It never changes.
     pub fn of_draft(state: &LogState) -> PositionWatch {
         let LogState { bounds, compacted, .. } = *state;
-        let position = Position { bounds, compacted, snapshot: state.snapshot_id(), newest: None };
+        let position =
+            Position { bounds, compacted, snapshot: state.snapshot_id(), ..Position::default() };
         let watch = PositionWatch::default();
         watch.set(Some(Watched { position, hard: state.hard.clone() }));
         watch
@@ -93,6 +100,7 @@ impl PositionWatch {
                 compacted: group.compacted,
                 snapshot: group.snapshot_id(),
                 newest: group.entries.newest_of_one_term(),
+                last_truncation: group.last_truncation(),
             },
             hard: group.hard.clone(),
         }));

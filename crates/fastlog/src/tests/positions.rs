@@ -132,6 +132,10 @@ fn a_group_is_watched_from_its_creation_to_its_removal() {
     let position = watch.position().expect("created");
     let terms = [1, 2, 3, 4].map(|index| position.recent_term(LogIndex(index)));
     assert_eq!(terms, [None, Some(Term(2)), Some(Term(2)), None]);
+    for (index, is_truncated) in [(4, false), (4, true)] {
+        log.write(append_batch(group, &[entry(index, 3, 1)])).expect("written");
+        assert_eq!(watch.position().expect("known").was_truncated_since(&position), is_truncated);
+    }
 
     let mut batch = Batch::new();
     batch.remove_group(group);

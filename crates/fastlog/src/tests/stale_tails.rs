@@ -132,3 +132,14 @@ fn a_replacement_for_which_the_disk_has_no_room_makes_the_tail_stale() {
     assert!(error.is_full(), "{error}");
     assert_stale_from(&log, group, 3);
 }
+
+#[test]
+fn a_batch_that_lowers_the_commit_index_leaves_committed_entries_stale() {
+    let (_fs, log, group) = after_failure(|group| {
+        let mut batch = append_batch(group, &entries(2, 5, 2));
+        batch.commit_index(group, LogIndex(1));
+        batch
+    });
+    let expected = Refusal::StaleEntries { group, index: LogIndex(2) };
+    assert_eq!(refused(log.write(append_batch(group, &entries(3, 6, 2)))), expected);
+}

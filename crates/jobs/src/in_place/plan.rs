@@ -265,7 +265,7 @@ impl Conversion {
     }
 
     /// What this conversion of the log `own` may change behind a link without consent. The adapters refuse the
-    /// copy of a node that shares its FastLog, and a new file destroys nothing.
+    /// copy of a node that shares its FastLog, and the command names the other paths.
     fn own_outside(&self, own: &Recognised) -> Vec<PathBuf> {
         let fastlog = (own.format == Format::FastLog).then_some(&own.store);
         let new_log = self.target.as_ref().filter(|_| self.request.to != Format::Redb);

@@ -161,7 +161,7 @@ impl<'r> Retirement<'r> {
         } else {
             let old = OldFile::open(gate.fs, old_log, &fastlog, layout.as_ref())?;
             with_progress(Phase::Verifying, observer, |progress| old.check(progress))?;
-            if old.has_gained_entries()? {
+            if old.has_gained_entries()? || logs.is_other_history(gate, &fastlog) {
                 let relation = "has entries or a purge mark that are not in";
                 return Err(two_histories(logs, &fastlog, &files, relation).into());
             }

@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::Conversion;
+use crate::gate::Gate;
 use crate::model::Severity;
 use crate::store::embedded::StoreKind;
 use crate::store::fastlog::{ANCHOR_FILE, FastLogStore};
 use crate::store::open::app_files::{
-    OldFile, OldState, StateMachineIn, Succession, app_files_at, has_own_writes, has_run, is_ahead,
-    is_same_place, kind_of_store, namesake,
+    OldFile, OldState, StateMachineIn, Succession, app_files_at, has_own_writes, has_run,
+    is_ahead_in_shared_groups, is_same_place, kind_of_store, namesake,
 };
 use crate::store::open::recognise;
 use crate::store::redb::RedbStore;
@@ -92,10 +93,19 @@ impl TwoLogs {
         }
         let has_lost_writes = match Succession::of(&old, &fastlog) {
             Some(Succession::FastLogIsOutdated) => false,
-            Some(Succession::FastLogIsCurrent) => is_ahead(&fastlog, &old).unwrap_or(true),
+            Some(Succession::FastLogIsCurrent) => {
+                is_ahead_in_shared_groups(&fastlog, &old).unwrap_or(true)
+            }
             Some(Succession::Diverged) | None => true,
         };
         (is_conversion && has_lost_writes) || self.split_file(fs) == SplitFile::Written
+    }
+
+    /// Whether no application has run on `fastlog`, and each of the two logs has writes that the other lacks.
+    pub(super) fn is_other_history(&self, gate: &Gate<'_>, fastlog: &FastLogStore) -> bool {
+        !has_run(fastlog)
+            && RedbStore::open(gate.fs.as_ref(), &self.old_log, &gate.open.redb, None)
+                .is_ok_and(|old| Succession::of(&old, fastlog) == Some(Succession::Diverged))
     }
 
     /// Compares the redb file with the file to which the conversion has copied the state machine.

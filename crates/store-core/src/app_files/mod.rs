@@ -42,8 +42,8 @@ pub use state::{
 };
 pub use succession::{
     Succession, continues_history, has_gained_entries, has_lost_records, has_moved_on,
-    has_own_writes, has_run, has_same_last_entries, is_ahead, is_earlier_copy, is_source_of,
-    take_newer_vote, was_never_converted,
+    has_own_writes, has_run, has_same_last_entries, is_ahead, is_ahead_in_shared_groups,
+    is_earlier_copy, is_source_of, take_newer_vote, was_never_converted,
 };
 pub use votes::{NewerVotes, newer_votes_in};
 

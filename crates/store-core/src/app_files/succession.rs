@@ -81,6 +81,18 @@ pub fn is_ahead(log: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> 
     })
 }
 
+/// Like [`is_ahead`], but leaves out the groups that `other` lacks, because it may have removed them.
+///
+/// # Errors
+/// As [`is_ahead`].
+pub fn is_ahead_in_shared_groups(log: &dyn Store, other: &dyn Store) -> Result<bool, StoreError> {
+    let shared = BTreeSet::from_iter(other.groups()?);
+    any_group(log, other, &|group, state, other_state| {
+        shared.contains(group)
+            && Side::new(log, group, state).is_further_than(Side::new(other, group, other_state))
+    })
+}
+
 /// Whether giving up `log` for `other` may lose an entry or a vote: `log` is ahead, has diverged, or has
 /// damage that may hide its end.
 pub fn has_own_writes(log: &dyn Store, other: &dyn Store) -> bool {

@@ -70,6 +70,11 @@ impl Group {
         (state, Arc::clone(&self.stable))
     }
 
+    /// The frame that has last removed or replaced entries at the end.
+    pub(crate) fn last_truncation(&self) -> Option<FramePlace> {
+        self.truncations.last().map(|truncation| truncation.frame)
+    }
+
     pub(crate) fn snapshot_id(&self) -> Option<LogId> {
         self.snapshot.as_ref().map(|snapshot| LogId { index: snapshot.index, term: snapshot.term })
     }
