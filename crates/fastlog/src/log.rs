@@ -335,8 +335,7 @@ impl FastLog {
     /// The parts of [`FastLog::state`] that a node needs for each entry. The group need not exist yet.
     #[doc(hidden)]
     pub fn watch_position(&self, group: GroupNo) -> PositionWatch {
-        let tables = &mut self.core.state().tables;
-        tables.positions.watch(group, &tables.groups)
+        self.core.state().tables.watch_position(group)
     }
 
     /// The range of a group's entries; `None` if there are none.

@@ -341,7 +341,7 @@ impl State {
         if self.tables.edits.is_some() {
             self.cache.follow_edits(&mut self.tables);
         }
-        self.tables.positions.publish(&self.tables.groups);
+        self.tables.publish_positions();
         applied.map_err(|_| self.syncs.apply_failed())
     }
 

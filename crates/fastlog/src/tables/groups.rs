@@ -27,7 +27,7 @@ use crate::tables::groups::base::LatestBase;
 pub(crate) use crate::tables::groups::group::Group;
 use crate::tables::index::Span;
 use crate::tables::live_bytes::LiveBytes;
-use crate::tables::positions::Positions;
+use crate::tables::positions::{PositionWatch, Positions};
 use raftlog_model::{Fault, GroupId, IndexRange, LogIndex};
 
 /// The format that introduced copies of entries, and bases in parts.
@@ -45,7 +45,7 @@ pub(crate) struct Tables {
     pub(crate) edits: Option<Vec<Edit>>,
     pub(crate) groups: GroupMap<Group>,
     pub(crate) names: BTreeMap<GroupId, GroupNo>,
-    pub(crate) positions: Positions,
+    positions: Positions,
     /// The segments that the replay does not read.
     removed: Removed,
     /// Whether the state is complete, that is, replayed from the first record or from a base. If
@@ -107,6 +107,16 @@ impl Tables {
 
     pub(crate) fn group(&self, group: GroupNo) -> Option<&Group> {
         self.groups.get(group)
+    }
+
+    pub(crate) fn watch_position(&mut self, group: GroupNo) -> PositionWatch {
+        self.positions.watch(group, self.groups.get(group).map(Group::watched))
+    }
+
+    /// Must be called after each whole batch.
+    #[inline]
+    pub(crate) fn publish_positions(&mut self) {
+        self.positions.publish(|group| self.groups.get(group).map(Group::watched));
     }
 
     pub(crate) fn extent(&self, group: GroupNo) -> GroupExtent {

@@ -10,7 +10,6 @@ use std::sync::atomic::Ordering;
 use crate::format::{FramePlace, GroupNo};
 use crate::support::group_map::GroupMap;
 use crate::support::threads::{AtomicU64, Mutex, lock};
-use crate::tables::groups::Group;
 use raftlog_model::{HardState, IndexRange, LogId, LogIndex, LogState, Term};
 
 /// Where the log of a group begins and ends. The fields are those of [`LogState`].
@@ -23,8 +22,8 @@ pub struct Position {
     /// The last entry of the snapshot.
     pub snapshot: Option<LogId>,
     /// Some of the newest entries, and the term that they all have.
-    newest: Option<(IndexRange, Term)>,
-    last_truncation: Option<FramePlace>,
+    pub(super) newest: Option<(IndexRange, Term)>,
+    pub(super) last_truncation: Option<FramePlace>,
 }
 
 impl Position {
@@ -41,9 +40,9 @@ impl Position {
     }
 }
 
-struct Watched {
-    position: Position,
-    hard: HardState,
+pub(super) struct Watched {
+    pub(super) position: Position,
+    pub(super) hard: HardState,
 }
 
 #[derive(Default)]
@@ -93,19 +92,6 @@ impl PositionWatch {
         NonZeroU64::new(self.0.last.load(Ordering::Acquire))
     }
 
-    fn update(&self, group: Option<&Group>) {
-        self.set(group.map(|group| Watched {
-            position: Position {
-                bounds: group.bounds,
-                compacted: group.compacted,
-                snapshot: group.snapshot_id(),
-                newest: group.entries.newest_of_one_term(),
-                last_truncation: group.last_truncation(),
-            },
-            hard: group.hard.clone(),
-        }));
-    }
-
     #[inline]
     fn set(&self, new: Option<Watched>) {
         let position = new.as_ref().map(|new| new.position).unwrap_or_default();
@@ -127,9 +113,9 @@ pub(crate) struct Positions {
 }
 
 impl Positions {
-    pub(crate) fn watch(&mut self, number: GroupNo, groups: &GroupMap<Group>) -> PositionWatch {
+    pub(super) fn watch(&mut self, number: GroupNo, current: Option<Watched>) -> PositionWatch {
         let watch = self.watches.get_or_default(number);
-        watch.update(groups.get(number));
+        watch.set(current);
         watch.clone()
     }
 
@@ -142,12 +128,13 @@ impl Positions {
 
     /// Shows the changes of a whole batch.
     #[inline]
-    pub(crate) fn publish(&mut self, groups: &GroupMap<Group>) {
+    pub(super) fn publish(&mut self, current: impl Fn(GroupNo) -> Option<Watched>) {
         while let Some(number) = self.changed.pop() {
             let Some(watch) = self.watches.get(number) else { continue };
-            let group = groups.get(number);
-            watch.update(group);
-            if group.is_none() {
+            let watched = current(number);
+            let is_removed = watched.is_none();
+            watch.set(watched);
+            if is_removed {
                 self.watches.remove(number);
             }
         }

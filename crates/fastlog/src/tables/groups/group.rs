@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::format::{FramePlace, OWN_RECORDS_SCHEMA, Op, SegmentNo};
 use crate::tables::base_bytes::key_bytes;
 use crate::tables::index::{EntryIndex, Span};
+use crate::tables::positions::{Position, Watched};
 use raftlog_model::{
     GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote,
     StableMap, StableValue,
@@ -70,13 +71,17 @@ impl Group {
         (state, Arc::clone(&self.stable))
     }
 
-    /// The frame that has last removed or replaced entries at the end.
-    pub(crate) fn last_truncation(&self) -> Option<FramePlace> {
-        self.truncations.last().map(|truncation| truncation.frame)
-    }
-
-    pub(crate) fn snapshot_id(&self) -> Option<LogId> {
-        self.snapshot.as_ref().map(|snapshot| LogId { index: snapshot.index, term: snapshot.term })
+    #[inline]
+    pub(super) fn watched(&self) -> Watched {
+        let last_id = |note: &SnapshotNote| LogId { index: note.index, term: note.term };
+        let position = Position {
+            bounds: self.bounds,
+            compacted: self.compacted,
+            snapshot: self.snapshot.as_ref().map(last_id),
+            newest: self.entries.newest_of_one_term(),
+            last_truncation: self.truncations.last().map(|truncation| truncation.frame),
+        };
+        Watched { position, hard: self.hard.clone() }
     }
 
     /// A copy with an empty index.
