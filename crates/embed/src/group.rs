@@ -112,9 +112,15 @@ impl Group {
     #[doc(hidden)]
     #[inline]
     pub fn hard_state(&self) -> Result<HardState, Error> {
-        self.position
-            .hard_state()
-            .ok_or_else(|| Refusal::UnknownGroup { group: self.number }.into())
+        self.with_hard_state(HardState::clone)
+    }
+
+    /// Like [`Group::hard_state`], without a copy.
+    #[doc(hidden)]
+    #[inline]
+    pub fn with_hard_state<T>(&self, read: impl FnOnce(&HardState) -> T) -> Result<T, Error> {
+        let unknown = || Refusal::UnknownGroup { group: self.number }.into();
+        self.position.with_hard_state(read).ok_or_else(unknown)
     }
 
     /// A record in the program's codec. The vote never needs the disk.
@@ -161,6 +167,7 @@ impl Group {
     }
 
     /// Replaces the commit index. Alone in a batch that nobody waits for, this costs no sync.
+    #[inline]
     pub fn set_commit(&self, batch: &mut Batch, commit: Option<LogIndex>) {
         batch.commit_index(self.number, commit);
     }

@@ -246,7 +246,7 @@ impl Log {
         let ticket = self.engine().submit_held(batch)?;
         open_groups.remove(&number);
         self.engine().purge_after_flush()?;
-        Ok(Persisting { newest: Some(Arc::new(AwaitedWrite::after(None, ticket, Ack::Durable))) })
+        Ok(Persisting { newest: Some(AwaitedWrite::after(None, ticket, Ack::Durable)) })
     }
 
     /// The error for a log that has other groups than the program has `expected`.

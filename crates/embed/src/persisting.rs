@@ -34,14 +34,29 @@ pub(crate) struct AwaitedWrite {
 
 impl AwaitedWrite {
     /// The write that follows `previous` in its group.
-    pub(crate) fn after(previous: Option<Arc<AwaitedWrite>>, ticket: Ticket, mark: Ack) -> Self {
-        let mut earlier = previous;
+    #[inline]
+    pub(crate) fn after(
+        previous: Option<Arc<AwaitedWrite>>,
+        ticket: Ticket,
+        mark: Ack,
+    ) -> Arc<AwaitedWrite> {
+        let mut earlier = None;
+        if let Some(mut previous) = previous {
+            // Usually the node has waited for the previous write, whose memory is then free.
+            if let Some(unshared) = Arc::get_mut(&mut previous)
+                && unshared.mark == mark
+            {
+                unshared.ticket = ticket;
+                return previous;
+            }
+            earlier = Some(previous);
+        }
         while let Some(write) = &earlier
             && write.mark <= mark
         {
             earlier = write.earlier.clone();
         }
-        AwaitedWrite { ticket, mark, earlier }
+        Arc::new(AwaitedWrite { ticket, mark, earlier })
     }
 }
 

@@ -14,8 +14,9 @@ pub(crate) mod membership_places;
 mod newest_entries;
 pub(crate) mod resume;
 
+use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::error::Error;
 use crate::persisting::AwaitedWrite;
@@ -58,6 +59,8 @@ pub(crate) struct Records {
     membership_places: Mutex<MembershipPlaces>,
     newest_entries: Mutex<NewestEntries>,
     newest_write: Mutex<Option<Arc<AwaitedWrite>>>,
+    /// Its type is the adapter's own.
+    pub(crate) cache: OnceLock<Arc<dyn Any + Send + Sync>>,
 }
 
 fn codec_error(settings: &Settings, why: String) -> Error {
@@ -89,6 +92,7 @@ impl Records {
             membership_places: Mutex::default(),
             newest_entries: Mutex::default(),
             newest_write: Mutex::default(),
+            cache: OnceLock::new(),
         }
     }
 

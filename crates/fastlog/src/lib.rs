@@ -92,6 +92,8 @@ pub use neighbours::is_shared_temporary_dir;
 pub use options::{Fill, Memory, Options, PastCache, Stepping};
 #[doc(hidden)]
 pub use read::follow::{Followed, Follower, Visit};
+#[doc(hidden)]
+pub use read::loans::MemoryLoan;
 pub use read::range::PlacedEntry;
 #[doc(hidden)]
 pub use read::range::{SpanReader, SpanVisitor};

@@ -18,6 +18,7 @@ use crate::counters::Counters;
 use crate::error::{Error, Refusal};
 use crate::format::{GroupNo, Settings};
 use crate::policy::{Ack, Promise};
+use crate::read::loans::MemoryLoan;
 use crate::read::range::PlacedEntry;
 use crate::reports::{Purged, RecoveryReport};
 use crate::running::core::{Closing, Core, Threads, Wait};
@@ -336,6 +337,12 @@ impl FastLog {
     #[doc(hidden)]
     pub fn watch_position(&self, group: GroupNo) -> PositionWatch {
         self.core.state().tables.watch_position(group)
+    }
+
+    /// An empty part of the memory budget, for a cache of an adapter.
+    #[doc(hidden)]
+    pub fn memory_loan(&self) -> MemoryLoan {
+        self.core.state().cache.new_loan()
     }
 
     /// The range of a group's entries; `None` if there are none.

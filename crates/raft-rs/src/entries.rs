@@ -7,7 +7,7 @@ use raft::eraftpb::{Entry, EntryType};
 use crate::{Error, LogStore, log_id};
 use raftlog_fastlog::Batch;
 use raftlog_model::{AsEntryRef, EntryRef};
-use raftlog_store_core::codec::{Flavor, RaftCommand, ValueCodec};
+use raftlog_store_core::codec::RaftCommand;
 
 /// Room for the note of a command without a context.
 const NOTE_BYTES: usize = 32;
@@ -20,15 +20,8 @@ fn command_of(entry: &Entry) -> Option<RaftCommand<'_>> {
 }
 
 impl LogStore {
-    /// A log from redb may have its rows in another form.
-    fn has_rows_of_raft_rs(&self) -> bool {
-        self.group.layout().codec() == ValueCodec::Protobuf(Flavor::Eraftpb)
-    }
-
     pub(crate) fn add_entries(&self, batch: &mut Batch, entries: &[Entry]) -> Result<(), Error> {
-        if entries.is_empty()
-            || (self.has_rows_of_raft_rs() && self.add_commands(batch, entries)?)
-        {
+        if entries.is_empty() || (self.has_rows_of_raft_rs && self.add_commands(batch, entries)?) {
             return Ok(());
         }
         let mut rows = Vec::with_capacity(entries.len());
@@ -73,7 +66,7 @@ impl LogStore {
     /// Like [`LogStore::entry_of`], but `None` unless the entry is a command.
     #[inline]
     pub(crate) fn command_in(&self, stored: &EntryRef<'_>) -> Option<(Entry, u64)> {
-        let command = RaftCommand::of(stored).filter(|_| self.has_rows_of_raft_rs())?;
+        let command = RaftCommand::of(stored).filter(|_| self.has_rows_of_raft_rs)?;
         let id = command.id();
         let data = command.data.to_vec().into();
         let mut entry = Entry { index: id.index.0, term: id.term.0, data, ..Entry::default() };

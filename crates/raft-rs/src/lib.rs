@@ -8,6 +8,7 @@ mod entries;
 mod own_snapshot;
 mod read;
 mod switch;
+mod unapplied;
 mod write;
 
 use std::fmt;
@@ -29,6 +30,7 @@ use raftlog_model::{LogId, LogIndex, Term};
 use raftlog_store_core::codec::{Flavor, ValueCodec, raft_hard_state};
 pub use raftlog_store_core::formats::embedded::Record;
 pub use switch::{Switch, WritableStorage};
+use unapplied::Unapplied;
 
 /// See [`LogStore::with_snapshots`].
 type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
@@ -37,6 +39,9 @@ type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
 #[derive(Clone)]
 pub struct LogStore {
     group: Group,
+    /// A log from redb may have its rows in another form.
+    has_rows_of_raft_rs: bool,
+    unapplied: Arc<Unapplied>,
     make_snapshot: Option<Arc<MakeSnapshot>>,
 }
 
@@ -110,7 +115,9 @@ impl fmt::Debug for LogStore {
 
 impl From<Group> for LogStore {
     fn from(group: Group) -> LogStore {
-        LogStore { group, make_snapshot: None }
+        let has_rows_of_raft_rs = group.layout().codec() == ValueCodec::Protobuf(Flavor::Eraftpb);
+        let unapplied = group.cache(Unapplied::new);
+        LogStore { group, has_rows_of_raft_rs, unapplied, make_snapshot: None }
     }
 }
 

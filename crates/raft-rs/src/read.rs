@@ -1,12 +1,13 @@
 //! Implements `Storage`, the trait through which raft-rs reads the log.
 
 use std::num::NonZeroU64;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use protobuf::Message;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
+use crate::unapplied::Read;
 use crate::{Error, LogStore, decode, decode_known, log_id};
 use raftlog_model::{Candidate, IndexRange, LogIndex, Term};
 use raftlog_store_core::formats::embedded::Record;
@@ -117,6 +118,18 @@ impl LogStore {
         }
     }
 
+    #[inline(never)]
+    fn older_term(&self, index: u64) -> raft::Result<u64> {
+        if let Some(term) = self.group.engine().term(self.group.number(), LogIndex(index)) {
+            return Ok(term.0);
+        }
+        match self.base() {
+            (base, _) if index > base => Err(StorageError::Unavailable.into()),
+            (base, Some(term)) if index == base => Ok(term.0),
+            _ => Err(StorageError::Compacted.into()),
+        }
+    }
+
     /// The entries of `range`. A long range is streamed, because the caller may stop after a few entries.
     fn stored_entries(&self, range: IndexRange) -> Box<dyn Iterator<Item = StoredEntry>> {
         let engine = self.group.engine();
@@ -128,7 +141,9 @@ impl LogStore {
         Box::new(engine.entries(self.group.number(), range).map(|placed| Ok(placed?.entry)))
     }
 
-    fn read_entries(&self, low: u64, high: u64, bytes_max: u64) -> raft::Result<Vec<Entry>> {
+    #[inline]
+    fn read_entries(&self, read: &Read) -> raft::Result<Vec<Entry>> {
+        let Range { start: low, end: high } = read.indexes;
         if low < self.first_index()? {
             return Err(StorageError::Compacted.into());
         }
@@ -138,6 +153,14 @@ impl LogStore {
         let Some(range) = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1))) else {
             return Ok(Vec::new());
         };
+        match self.unapplied.read(read) {
+            Some(entries) => Ok(entries),
+            None => self.read_from_log(range, read.bytes_max),
+        }
+    }
+
+    fn read_from_log(&self, range: IndexRange, bytes_max: u64) -> raft::Result<Vec<Entry>> {
+        let low = range.first().0;
         let mut found = LimitedEntries::new(range, bytes_max);
         self.group.engine().visit_in_memory(self.group.number(), range, |stored| {
             match self.command_in(&stored) {
@@ -188,17 +211,17 @@ impl Storage for LogStore {
         low: u64,
         high: u64,
         max_size: impl Into<Option<u64>>,
-        _context: GetEntriesContext,
+        context: GetEntriesContext,
     ) -> raft::Result<Vec<Entry>> {
         let bytes_max = max_size.into().unwrap_or(u64::MAX);
-        if high.saturating_sub(low) <= 1 {
-            return self.read_entries(low, high, bytes_max);
-        }
+        // Only the reads for a follower may be asynchronous. Nearly all others are for the state machine.
+        let is_last = !context.can_async();
         // Another thread may replace entries during the read, which must not mix the old and the new ones.
         loop {
-            let before = self.group.position();
-            let entries = self.read_entries(low, high, bytes_max);
-            if !self.group.position().was_truncated_since(&before) {
+            let epoch = self.group.watch().epoch();
+            let read = Read { indexes: low..high, bytes_max, epoch, is_last };
+            let entries = self.read_entries(&read);
+            if self.group.watch().epoch() == epoch {
                 return entries;
             }
         }
@@ -206,14 +229,9 @@ impl Storage for LogStore {
 
     #[inline]
     fn term(&self, index: u64) -> raft::Result<u64> {
-        let stored = || self.group.engine().term(self.group.number(), LogIndex(index));
-        if let Some(term) = self.group.position().recent_term(LogIndex(index)).or_else(stored) {
-            return Ok(term.0);
-        }
-        match self.base() {
-            (base, _) if index > base => Err(StorageError::Unavailable.into()),
-            (base, Some(term)) if index == base => Ok(term.0),
-            _ => Err(StorageError::Compacted.into()),
+        match self.group.watch().recent_term(LogIndex(index)) {
+            Some(term) => Ok(term.0),
+            None => self.older_term(index),
         }
     }
 

@@ -37,7 +37,9 @@ impl LogStore {
         *self.group.early_commit() = None;
         let snapshot = Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty());
         match self.batch_of_parts(snapshot, ready.entries(), ready.hs())? {
-            Some((batch, mark)) => self.group.submit_ready(batch, mark),
+            Some((batch, mark)) => {
+                self.keeping(ready.entries(), || self.group.submit_ready(batch, mark))
+            }
             // The messages of this `Ready` may repeat what an earlier one has promised.
             None => Ok(self.group.earlier_writes()),
         }
@@ -50,12 +52,28 @@ impl LogStore {
         hard_state: Option<&HardState>,
     ) -> Result<Persisting, Error> {
         match self.batch_of_parts(None, entries, hard_state)? {
-            Some((batch, mark)) => self.group.submit_held(batch, mark),
+            Some((batch, mark)) => self.keeping(entries, || self.group.submit_held(batch, mark)),
             None => Ok(self.group.earlier_writes()),
         }
     }
 
+    /// Calls `submit`, and keeps its `entries` for the state machine if the log accepts them.
+    #[inline]
+    fn keeping(
+        &self,
+        entries: &[Entry],
+        submit: impl FnOnce() -> Result<Persisting, Error>,
+    ) -> Result<Persisting, Error> {
+        let epoch = self.group.watch().epoch();
+        let persisting = submit()?;
+        if self.has_rows_of_raft_rs {
+            self.unapplied.add(entries, epoch);
+        }
+        Ok(persisting)
+    }
+
     /// The parts of a `Ready` as one batch, and the stage that it must reach. `None` if they change nothing.
+    #[inline(always)]
     fn batch_of_parts(
         &self,
         snapshot: Option<&Snapshot>,
@@ -99,10 +117,11 @@ impl LogStore {
         batch: &mut Batch,
         hard_state: &HardState,
     ) -> Result<Ack, Error> {
-        let old = self.group.hard_state()?;
         let new = raft_hard_state(hard_state.term, hard_state.vote, Some(hard_state.commit));
-        let has_new_vote = old.term != new.term || old.vote != new.vote;
-        if has_new_vote || new.commit < old.commit {
+        let (has_new_vote, old_commit) = self
+            .group
+            .with_hard_state(|old| (old.term != new.term || old.vote != new.vote, old.commit))?;
+        if has_new_vote || new.commit < old_commit {
             self.group.set_vote(batch, new, &self.encoded(hard_state)?)?;
         } else {
             // The usual HardState of a busy node. It needs no look at the stable keys.

@@ -13,7 +13,7 @@ use crate::records::membership_places::MembershipPlaces;
 use crate::records::resume::ResumeRule;
 use crate::records::{Readability, Records};
 use raftlog_fastlog::policy::Ack;
-use raftlog_fastlog::{Batch, Ticket};
+use raftlog_fastlog::{Batch, MemoryLoan, Ticket};
 use raftlog_model::{LogId, LogIndex, LogState};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{GroupLayout, PurgedMembership, Record, is_new_group};
@@ -28,6 +28,14 @@ impl Group {
     /// Whether the group was created on FastLog, beside others.
     pub fn is_new(&self) -> bool {
         self.log.id_of(self.number()).is_some_and(|id| is_new_group(&id, &self.state()))
+    }
+
+    /// The cache that all handles of the group share. The first call creates it.
+    pub fn cache<C: Send + Sync + 'static>(&self, new: impl Fn(MemoryLoan) -> C) -> Arc<C> {
+        let create = || Arc::new(new(self.engine().memory_loan()));
+        let shared = self.records.cache.get_or_init(|| create());
+        // A log has one adapter, so the type is always the same.
+        Arc::clone(shared).downcast().unwrap_or_else(|_| create())
     }
 
     /// The stage that a new commit index must reach before the node acts on it.
@@ -47,6 +55,7 @@ impl Group {
     }
 
     /// Like [`Group::submit`], for a `Ready`. Those of several groups share their write.
+    #[inline]
     pub fn submit_ready(&self, batch: Batch, mark: Ack) -> Result<Persisting, Error> {
         Ok(self.add_awaited_write(self.engine().submit_gathered(batch)?, mark))
     }
@@ -63,7 +72,7 @@ impl Group {
     pub(crate) fn add_awaited_write(&self, ticket: Ticket, mark: Ack) -> Persisting {
         let mark = self.stage_to_await(mark);
         let mut newest = self.records.newest_write();
-        *newest = Some(Arc::new(AwaitedWrite::after(newest.take(), ticket, mark)));
+        *newest = Some(AwaitedWrite::after(newest.take(), ticket, mark));
         Persisting { newest: newest.clone() }
     }
 
@@ -89,6 +98,7 @@ impl Group {
             && self.bounds().is_some_and(|bounds| bounds.contains(index))
     }
 
+    #[inline]
     pub fn early_commit(&self) -> MutexGuard<'_, Option<EarlyCommit>> {
         self.records.early_commit()
     }

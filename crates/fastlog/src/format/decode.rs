@@ -226,6 +226,8 @@ impl<'a> Records<'a> {
         let record = match record_type {
             // The entries themselves are decoded later, by `EntryWalk`.
             ENTRIES => plain(Op::Entries(take_entries(&mut reader)?)),
+            // Nearly as frequent as entries.
+            HARD_STATE => plain(Op::HardState(take_hard_state(reader)?)),
             COPY => {
                 AnyRecord::Copy { group, span: start..end, entries: take_entries(&mut reader)? }
             }
@@ -242,13 +244,11 @@ fn take_base_part(mut body: PayloadReader<'_>) -> Result<BasePart, Malformed> {
     let oldest_needed = SegmentNo(body.varint("oldest segment needed")?);
     let number = body.varint("number of the part")?;
     let is_last = body.flags(1, "flags of the part")? != 0;
-    if body.bytes_left() > 0 {
-        return Err(body.malformed("bytes after the record"));
-    }
+    body.expect_end()?;
     Ok(BasePart { oldest_needed, number, is_last })
 }
 
-/// Decodes the body of a format 1 record other than an entries record; `None` for any other type.
+/// Decodes the body of a format 1 record other than entries or a hard state; `None` for any other type.
 fn take_op(record_type: u8, mut body: PayloadReader<'_>) -> Result<Option<Op<'_>>, Malformed> {
     let reader = &mut body;
     let op = match record_type {
@@ -256,7 +256,6 @@ fn take_op(record_type: u8, mut body: PayloadReader<'_>) -> Result<Option<Op<'_>
         COMPACTION => Op::Compaction(take_log_id(reader)?),
         SNAPSHOT_MARKER => Op::SnapshotMarker(take_snapshot(reader)?),
         SNAPSHOT_NOTE => Op::SnapshotNote(take_snapshot(reader)?),
-        HARD_STATE => Op::HardState(take_hard_state(reader)?),
         STABLE_PUT => take_stable_put(reader)?,
         STABLE_DELETE => Op::StableDelete { key: reader.string(TEXT_MAX, "stable key")? },
         GROUP => take_group(reader)?,
@@ -268,14 +267,11 @@ fn take_op(record_type: u8, mut body: PayloadReader<'_>) -> Result<Option<Op<'_>
         BOUNDS => Op::Bounds(take_bounds(reader)?),
         _ => return Ok(None),
     };
-    if body.bytes_left() == 0 {
-        Ok(Some(op))
-    } else {
-        Err(body.malformed("bytes after the record"))
-    }
+    body.expect_end()?;
+    Ok(Some(op))
 }
 
-#[inline]
+#[inline(always)]
 fn take_entries<'a>(reader: &mut PayloadReader<'a>) -> Result<EntriesRecord<'a>, Malformed> {
     let malformed = reader.malformed("number of entries");
     let count = reader.varint("number of entries")?;
@@ -303,7 +299,8 @@ fn take_snapshot<'a>(reader: &mut PayloadReader<'a>) -> Result<SnapshotFields<'a
     Ok(SnapshotFields { last, id: has_id.then_some(id), note })
 }
 
-fn take_hard_state(reader: &mut PayloadReader<'_>) -> Result<HardState, Malformed> {
+#[inline(always)]
+fn take_hard_state(mut reader: PayloadReader<'_>) -> Result<HardState, Malformed> {
     let known = HAS_TERM | HAS_COMMIT | HAS_VOTE | HAS_VOTE_TERM | HAS_VOTE_ID | HAS_VOTE_BYTES;
     let malformed = reader.malformed("hard state flags");
     let flags = reader.flags(known, "hard state flags")?;
@@ -327,6 +324,7 @@ fn take_hard_state(reader: &mut PayloadReader<'_>) -> Result<HardState, Malforme
         id
     };
     let vote = has(HAS_VOTE).then_some(Vote { term: vote_term, candidate });
+    reader.expect_end()?;
     Ok(HardState { term, vote, commit })
 }
 

@@ -297,6 +297,7 @@ impl Payload {
     }
 
     /// Checks the entries and allocates memory for them. Returns the length of their contents.
+    #[inline(always)]
     fn reserve(&mut self, entries: &[impl AsEntryRef]) -> Result<usize, TooLarge> {
         let mut content_bytes = 0usize;
         for entry in entries {
@@ -381,13 +382,14 @@ impl Payload {
             | flag(matches!(candidate, Some(Candidate::Bytes(_))), HAS_VOTE_BYTES);
         self.record(HARD_STATE, group, |out| {
             out.push(flags);
-            let numbers = [
-                hard.term.map(|term| term.0),
-                hard.commit.map(|index| index.0),
-                vote_term.map(|term| term.0),
-            ];
-            for number in numbers.into_iter().flatten() {
-                put_varint(out, number);
+            if let Some(term) = hard.term {
+                put_varint(out, term.0);
+            }
+            if let Some(commit) = hard.commit {
+                put_varint(out, commit.0);
+            }
+            if let Some(term) = vote_term {
+                put_varint(out, term.0);
             }
             match candidate {
                 Some(Candidate::Id(id)) => put_varint(out, *id),
@@ -523,6 +525,7 @@ impl Payload {
 
     /// Begins a new frame if there is none or the current one is full. Returns the length of the
     /// current frame's payload.
+    #[inline(always)]
     fn open_frame(&mut self) -> usize {
         let payload_len = |payload: &Payload| {
             let start = payload.later_starts.last().copied().unwrap_or_default();

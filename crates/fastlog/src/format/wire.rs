@@ -59,6 +59,12 @@ impl<'a> PayloadReader<'a> {
         self.bytes.len() - self.at
     }
 
+    /// Refuses bytes after the last field of a record.
+    #[inline(always)]
+    pub(super) fn expect_end(&self) -> Result<(), Malformed> {
+        if self.bytes_left() == 0 { Ok(()) } else { Err(self.malformed("bytes after the record")) }
+    }
+
     /// The error for an invalid field `what` that begins at the next byte.
     #[inline(always)]
     pub(super) fn malformed(&self, what: &'static str) -> Malformed {

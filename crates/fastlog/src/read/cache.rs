@@ -15,6 +15,7 @@ use std::sync::Arc;
 use crate::format::{FramePlace, GroupNo, SegmentNo};
 use crate::options::Memory;
 use crate::read::block::Block;
+use crate::read::loans::{Lender, MemoryLoan};
 use crate::read::runs::{Publisher, ReleasedRun, Runs};
 use crate::tables::groups::{Edit, Tables};
 use crate::tables::index::Span;
@@ -29,6 +30,7 @@ const MISSES_MAX: usize = 64;
 
 pub(crate) struct FrameCache {
     memory: Memory,
+    lender: Arc<Lender>,
     /// The newest batches, in log order. The first `written` of them are already in the
     /// file and will be joined into `blocks`. The others are not written yet.
     recent: VecDeque<Block>,
@@ -64,11 +66,19 @@ struct Miss {
     len: u64,
 }
 
+fn whole_budget_bytes(memory: Memory) -> u64 {
+    match memory {
+        Memory::Index => 0,
+        Memory::Eager { budget_bytes } | Memory::Lazy { budget_bytes, .. } => budget_bytes,
+    }
+}
+
 impl FrameCache {
     /// An empty cache for a log that ends at `end`.
     pub(crate) fn new(memory: Memory, end: FramePlace) -> FrameCache {
         FrameCache {
             memory,
+            lender: Arc::new(Lender::new(whole_budget_bytes(memory))),
             recent: VecDeque::new(),
             written: 0,
             written_bytes: 0,
@@ -141,20 +151,29 @@ impl FrameCache {
     }
 
     fn budget_bytes(&self) -> u64 {
-        match self.memory {
-            Memory::Index => 0,
-            Memory::Eager { budget_bytes } | Memory::Lazy { budget_bytes, .. } => budget_bytes,
-        }
+        whole_budget_bytes(self.memory).saturating_sub(self.lender.lent_bytes())
     }
 
-    /// Bytes of written frames in memory.
+    pub(crate) fn new_loan(&self) -> MemoryLoan {
+        MemoryLoan::new(Arc::clone(&self.lender))
+    }
+
+    /// Bytes of written frames in memory, and of the loans.
     pub(crate) fn held_bytes(&self) -> u64 {
-        self.held_bytes.saturating_add(self.written_bytes as u64)
+        let of_frames = self.held_bytes.saturating_add(self.written_bytes as u64);
+        of_frames.saturating_add(self.lender.lent_bytes())
     }
 
     /// Adds the next batch of the log.
+    #[inline]
     pub(crate) fn push(&mut self, place: FramePlace, bytes: &Arc<Vec<u8>>) {
         self.recent.push_back(Block { place, bytes: SharedBytes::from(Arc::clone(bytes)) });
+    }
+
+    /// Lets go of the last batch, which must not be written yet, so that it can be extended and pushed again.
+    #[inline]
+    pub(crate) fn pop(&mut self) {
+        self.recent.pop_back();
     }
 
     /// Records that the next `count` batches were written, and that the file now ends at `end`.

@@ -7,6 +7,7 @@
 //! | [`range`] | reads a range of a group's entries, from blocks or from the files |
 //! | [`cache`] | keeps the blocks of a running log within a memory budget |
 //! | [`runs`] | lets readers find cached entries without the writers' lock |
+//! | [`loans`] | lends a part of that budget to the caches of adapters |
 //! | [`view`] | opens a log read-only, and reports its faults |
 //! | [`follow`] | reads the entries that another process appends after a view was opened |
 //! | [`records`] | lists every record of a view, and whether it is still in use |
@@ -14,6 +15,7 @@
 pub(crate) mod block;
 pub(crate) mod cache;
 pub(crate) mod follow;
+pub(crate) mod loans;
 pub(crate) mod range;
 pub(crate) mod records;
 pub(crate) mod runs;

@@ -2,7 +2,6 @@
 //! because the tables lack the batches that readers do not see yet.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use crate::error::Refusal;
 use crate::format::{BATCH_BYTES_MAX, GroupNo, TooLarge};
@@ -24,7 +23,7 @@ struct Pending {
     /// Where the group's entries begin and end; `None` if the tables have the current value.
     extent: Option<GroupExtent>,
     /// The hard state; `None` if the tables have the current value.
-    hard: Option<Arc<HardState>>,
+    hard: Option<HardState>,
     /// The last operation that added, removed or replaced entries.
     entries_op: OpNo,
     /// The last operation that changed the group's name, its snapshot note or one of its stable keys.
@@ -174,7 +173,7 @@ impl PendingGroups {
     fn position(&self, group: GroupNo, tables: &Tables) -> GroupPosition {
         let pending = self.groups.get(group).map(|tracked| &tracked.pending);
         let extent = pending.and_then(|pending| pending.extent);
-        let hard = pending.and_then(|pending| pending.hard.as_deref());
+        let hard = pending.and_then(|pending| pending.hard.as_ref());
         let hard = hard.or_else(|| tables.group(group).map(|group| &group.hard));
         GroupPosition {
             extent: extent.unwrap_or_else(|| tables.extent(group)),
@@ -185,6 +184,7 @@ impl PendingGroups {
     /// Whether a batch must wait until the tables show earlier batches of its groups. Only the tables
     /// have the terms of entries, which a compaction and the replacement of committed entries need. A
     /// deferred operation needs everything but the hard state.
+    #[inline(always)]
     pub(super) fn must_wait_for_tables(
         &self,
         batch: &Batch,
@@ -257,12 +257,12 @@ impl PendingGroups {
                     && (batch.bytes() as u64) < BATCH_BYTES_MAX / 2 =>
             {
                 let Some(hard) = &mut pending.hard else { return false };
-                let after = HardState { commit: *commit, ..HardState::clone(hard) };
-                if batch.payload.hard_state(*group, &after).is_err() {
+                let commit_before = std::mem::replace(&mut hard.commit, *commit);
+                if batch.payload.hard_state(*group, hard).is_err() {
+                    hard.commit = commit_before;
                     return false;
                 }
                 batch.added_bytes = 0;
-                *Arc::make_mut(hard) = after;
             }
             _ => return false,
         }
@@ -336,7 +336,7 @@ impl PendingGroups {
         let Some((_, before)) = self.undo.iter().find(|(changed, _)| *changed == group) else {
             return self.position(group, tables).commit;
         };
-        before.hard.as_deref().or_else(|| tables.group(group).map(|group| &group.hard))?.commit
+        before.hard.as_ref().or_else(|| tables.group(group).map(|group| &group.hard))?.commit
     }
 
     /// Refuses the batch being checked if it raises a commit index to an entry that is still stale.
@@ -434,7 +434,7 @@ impl PendingGroups {
         let after = extent_after(effect, before, known, context)?;
 
         let hard_before = || {
-            let pending = known.and_then(|known| known.hard.as_deref());
+            let pending = known.and_then(|known| known.hard.as_ref());
             pending.or_else(|| tables.group(group).map(|group| &group.hard))
         };
         let hard_after = hard_state_after(change, hard_before);
@@ -464,6 +464,7 @@ impl PendingGroups {
 
     /// Records that a batch which passed [`PendingGroups::check`] is accepted as the operation `op`.
     /// For `watermarks`, see [`GroupOps::push`].
+    #[inline(always)]
     pub(super) fn record_accepted(&mut self, batch: &Batch, op: OpNo, watermarks: &[OpNo]) {
         let mut previous_group = None;
         for Effect { group, change } in batch.effects.as_slice() {
@@ -555,9 +556,9 @@ fn extent_after(
 fn hard_state_after<'h>(
     change: &Change,
     before: impl Fn() -> Option<&'h HardState>,
-) -> Option<Arc<HardState>> {
+) -> Option<HardState> {
     let after = match change {
-        Change::SetHardState(hard) => return Some(Arc::clone(hard)),
+        Change::SetHardState(hard) => HardState::clone(hard),
         Change::SetVote(hard) => {
             let commit = before().and_then(|before| before.commit);
             HardState { commit, ..HardState::clone(hard) }
@@ -574,7 +575,7 @@ fn hard_state_after<'h>(
         Change::Remove => HardState::default(),
         _ => return None,
     };
-    Some(Arc::new(after))
+    Some(after)
 }
 
 /// Whether `change` alters its group's term or vote, or a stable key, which may hold either.

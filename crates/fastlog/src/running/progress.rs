@@ -77,7 +77,8 @@ impl Progress {
     /// The watermarks for written and durable operations, and the values to which a running flush or
     /// sync will move them.
     pub(super) fn current_and_next_watermarks(&self) -> [OpNo; 4] {
-        [self.marks.durable, self.syncing, self.marks.written, self.flushing]
+        let Watermarks { durable, written, .. } = self.marks;
+        [durable, self.syncing.max(durable), written, self.flushing]
     }
 
     /// Records the start of a sync of everything written so far. Returns the last operation that

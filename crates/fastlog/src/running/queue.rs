@@ -219,11 +219,11 @@ impl Queue {
         self.batches.push(batch);
     }
 
-    /// The last batch, if a new append that is acknowledged at `ack` may be joined with it.
+    /// The last batch, if a new append with this `ack` and `claim` may be joined with it.
     #[inline(always)]
-    pub(super) fn last_append(&mut self, ack: Ack) -> Option<&mut Accepted> {
+    pub(super) fn last_append(&mut self, ack: Ack, claim: Claim) -> Option<&mut Accepted> {
         let last = self.batches.last_mut()?;
-        let is_alike = last.is_operation() && last.claim == Claim::Append && last.ack == ack;
+        let is_alike = last.entries > 0 && last.claim == claim && last.ack == ack;
         if is_alike { Some(last) } else { None }
     }
 
@@ -232,6 +232,9 @@ impl Queue {
     pub(super) fn record_joined(&mut self, amount: Amount) {
         self.queued = self.queued.plus(amount);
         self.joined += 1;
+        if self.rules.is_memory_first {
+            self.peak_bytes = self.peak_bytes.max(self.unwritten().bytes);
+        }
     }
 
     /// Makes the flush of the queued batches due at once.

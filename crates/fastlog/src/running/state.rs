@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::counters::Counters;
-use crate::error::Error;
+use crate::error::{ApplyError, Error};
 use crate::files::directory::Files;
 use crate::files::syncs::{REST_AFTER, Syncs};
 use crate::format::{FRAMES_OFFSET, FramePlace, GroupNo, Payload};
@@ -178,6 +178,7 @@ impl State {
     }
 
     /// Whether [`State::accept`] can decide about a batch now, without a flush or a purge first.
+    #[inline(always)]
     pub(super) fn is_ready_for(&self, batch: &Batch) -> bool {
         !self.must_wait_to_check_size(batch)
             && self.queue.has_room_for(batch)
@@ -232,12 +233,9 @@ impl State {
             Claim::Append if is_memory_first => Claim::Compaction,
             claim => claim,
         };
-        if claim == Claim::Append
-            && let Some(last) = self.queue.last_append(ack)
-            && self.tail.join(last, &mut batch.payload, &self.syncs)
-        {
-            last.op = op;
-            last.entries += batch.entries;
+        let is_joined =
+            demand.claim == Claim::Append && self.join_with_last(batch, op, ack, claim)?;
+        if is_joined {
             self.queue.record_joined(amount);
         } else {
             let placed = self.place(std::mem::take(&mut batch.payload));
@@ -259,6 +257,40 @@ impl State {
             self.record_waiter(op, mark);
         }
         Ok(Receipt { op, ack, failure: Arc::clone(&self.progress.failure), rides })
+    }
+
+    /// Adds an append to the last queued batch, if [`Tail::join`] can. Returns whether it did.
+    #[inline(always)]
+    fn join_with_last(
+        &mut self,
+        batch: &mut Batch,
+        op: OpNo,
+        ack: Ack,
+        claim: Claim,
+    ) -> Result<bool, Error> {
+        let Some(last) = self.queue.last_append(ack, claim) else { return Ok(false) };
+        if !self.tail.may_join(last, &batch.payload) {
+            return Ok(false);
+        }
+        let is_visible = self.promise.is_memory_first();
+        let earlier_frames = last.frames();
+        if is_visible {
+            self.cache.pop();
+        }
+        let is_joined = self.tail.join(last, &mut batch.payload, &self.syncs);
+        if is_visible {
+            self.cache.push(last.place, &last.bytes);
+        }
+        if !is_joined {
+            return Ok(false);
+        }
+        last.op = op;
+        last.entries += batch.entries;
+        if is_visible {
+            let applied = last.apply_from(earlier_frames, &mut self.tables);
+            self.publish(applied)?;
+        }
+        Ok(true)
     }
 
     #[inline(always)]
@@ -338,6 +370,12 @@ impl State {
             return Ok(());
         }
         let applied = accepted.apply(&mut self.tables);
+        self.publish(applied)
+    }
+
+    /// Shows the batch that was just `applied` to those who read without the lock.
+    #[inline(always)]
+    fn publish(&mut self, applied: Result<(), ApplyError>) -> Result<(), Error> {
         if self.tables.edits.is_some() {
             self.cache.follow_edits(&mut self.tables);
         }

@@ -40,7 +40,15 @@ impl GroupOps {
     /// running flush or sync will move them. From now on, a watermark of the log is either one of
     /// these values, or at least `op`. It never stops between two adjacent values of `watermarks`,
     /// so of the group's operations between two such values, only the last needs to be kept.
+    #[inline]
     pub(crate) fn push(&mut self, op: OpNo, watermarks: &[OpNo]) {
+        // In the usual case, the group's previous operation is durable, and makes all older ones needless.
+        let previous = self.last();
+        if watermarks.iter().all(|watermark| previous <= *watermark) {
+            self.0.clear();
+            self.0.extend_from_slice(&[previous, op]);
+            return;
+        }
         self.0.push(op);
         // `dedup_by` removes `later` if the closure returns true. To drop `earlier` instead, it is
         // overwritten with `later` first.

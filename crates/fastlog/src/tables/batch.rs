@@ -136,6 +136,7 @@ impl Effects {
         }
     }
 
+    #[inline(always)]
     fn push_further(&mut self, effect: Effect) {
         *self = match std::mem::take(self) {
             Effects::None => Effects::One(effect),

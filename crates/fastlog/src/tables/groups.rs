@@ -110,13 +110,25 @@ impl Tables {
     }
 
     pub(crate) fn watch_position(&mut self, group: GroupNo) -> PositionWatch {
-        self.positions.watch(group, self.groups.get(group).map(Group::watched))
+        let watch = self.positions.watch(group);
+        if let Some(known) = self.groups.get(group) {
+            known.show_in(&watch);
+        }
+        watch
     }
 
     /// Must be called after each whole batch.
     #[inline]
     pub(crate) fn publish_positions(&mut self) {
-        self.positions.publish(|group| self.groups.get(group).map(Group::watched));
+        while let Some((number, watch)) = self.positions.next_changed() {
+            match self.groups.get(number) {
+                Some(group) => group.show_in(watch),
+                None => {
+                    watch.show_removal();
+                    self.positions.forget(number);
+                }
+            }
+        }
     }
 
     pub(crate) fn extent(&self, group: GroupNo) -> GroupExtent {

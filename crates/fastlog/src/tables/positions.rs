@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use crate::format::{FramePlace, GroupNo};
 use crate::support::group_map::GroupMap;
-use crate::support::threads::{AtomicU64, Mutex, lock};
+use crate::support::threads::{AtomicU64, Mutex, MutexGuard, lock};
 use raftlog_model::{HardState, IndexRange, LogId, LogIndex, LogState, Term};
 
 /// Where the log of a group begins and ends. The fields are those of [`LogState`].
@@ -21,36 +21,37 @@ pub struct Position {
     pub compacted: Option<LogId>,
     /// The last entry of the snapshot.
     pub snapshot: Option<LogId>,
-    /// Some of the newest entries, and the term that they all have.
-    pub(super) newest: Option<(IndexRange, Term)>,
+}
+
+/// The parts of a position that an append in the same term does not change.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Outline {
+    pub(super) first: Option<LogIndex>,
+    pub(super) compacted: Option<LogId>,
+    pub(super) snapshot: Option<LogId>,
+    /// From this entry on, all have its term.
+    pub(super) newest_term: Option<LogId>,
+    /// The frame that has last removed or replaced entries at the end.
     pub(super) last_truncation: Option<FramePlace>,
 }
 
-impl Position {
-    /// Whether entries at the end were removed or replaced since the `earlier` position.
-    pub fn was_truncated_since(&self, earlier: &Position) -> bool {
-        self.last_truncation != earlier.last_truncation
-    }
-
-    /// The term of an entry, if it is among the newest. Otherwise only the log knows.
-    #[inline]
-    pub fn recent_term(&self, index: LogIndex) -> Option<Term> {
-        let (range, term) = self.newest?;
-        (range.contains(index) && self.bounds?.contains(index)).then_some(term)
-    }
+#[derive(Default)]
+struct Watched {
+    outline: Outline,
+    last: Option<LogIndex>,
+    hard: HardState,
 }
 
-pub(super) struct Watched {
-    pub(super) position: Position,
-    pub(super) hard: HardState,
-}
-
+/// The numbers that are asked for most often are also in atomics, where 0 means none.
 #[derive(Default)]
 struct Shared {
     watched: Mutex<Option<Watched>>,
-    /// The two numbers that are asked for most often, or 0.
+    /// Rises by one before the outline changes, and again afterwards.
+    epoch: AtomicU64,
     first_uncovered: AtomicU64,
     last: AtomicU64,
+    newest_term: AtomicU64,
+    first_of_newest_term: AtomicU64,
 }
 
 /// The current position and HardState of a group. Both are `None` unless the group exists.
@@ -60,24 +61,53 @@ pub struct PositionWatch(Arc<Shared>);
 impl PositionWatch {
     /// For a group that is yet to be created with this `state`. It never changes.
     pub fn of_draft(state: &LogState) -> PositionWatch {
-        let LogState { bounds, compacted, .. } = *state;
-        let position =
-            Position { bounds, compacted, snapshot: state.snapshot_id(), ..Position::default() };
+        let outline = Outline {
+            first: state.bounds.map(IndexRange::first),
+            compacted: state.compacted,
+            snapshot: state.snapshot_id(),
+            ..Outline::default()
+        };
         let watch = PositionWatch::default();
-        watch.set(Some(Watched { position, hard: state.hard.clone() }));
+        watch.show(&outline, state.bounds.map(IndexRange::last), &state.hard);
         watch
+    }
+
+    #[inline]
+    fn watched(&self) -> MutexGuard<'_, Option<Watched>> {
+        lock(&self.0.watched)
     }
 
     /// Where the log of the group begins and ends.
     #[inline]
     pub fn position(&self) -> Option<Position> {
-        lock(&self.0.watched).as_ref().map(|watched| watched.position)
+        let watched = self.watched();
+        let Watched { outline, last, .. } = watched.as_ref()?;
+        let bounds =
+            outline.first.zip(*last).and_then(|(first, last)| IndexRange::new(first, last));
+        Some(Position { bounds, compacted: outline.compacted, snapshot: outline.snapshot })
     }
 
-    /// The term, the vote and the commit index.
+    /// Calls `read` with the term, the vote and the commit index. It must not call the log.
     #[inline]
-    pub fn hard_state(&self) -> Option<HardState> {
-        lock(&self.0.watched).as_ref().map(|watched| watched.hard.clone())
+    pub fn with_hard_state<T>(&self, read: impl FnOnce(&HardState) -> T) -> Option<T> {
+        self.watched().as_ref().map(|watched| read(&watched.hard))
+    }
+
+    /// The term of an entry, if it is among the newest. Otherwise only the log knows. Takes no lock.
+    #[inline]
+    pub fn recent_term(&self, index: LogIndex) -> Option<Term> {
+        let epoch = self.epoch();
+        let first = self.0.first_of_newest_term.load(Ordering::Acquire);
+        let last = self.0.last.load(Ordering::Acquire);
+        let term = self.0.newest_term.load(Ordering::Acquire);
+        let are_of_one_outline = epoch.is_multiple_of(2) && self.epoch() == epoch;
+        (are_of_one_outline && first > 0 && (first..=last).contains(&index.0)).then_some(Term(term))
+    }
+
+    /// A number that stays the same only while no entry is removed or replaced. Takes no lock.
+    #[inline]
+    pub fn epoch(&self) -> u64 {
+        self.0.epoch.load(Ordering::Acquire)
     }
 
     /// The first entry, if it comes after the compacted entries, or else after the snapshot. Takes no lock.
@@ -92,16 +122,42 @@ impl PositionWatch {
         NonZeroU64::new(self.0.last.load(Ordering::Acquire))
     }
 
-    #[inline]
-    fn set(&self, new: Option<Watched>) {
-        let position = new.as_ref().map(|new| new.position).unwrap_or_default();
-        let covered = position.compacted.or(position.snapshot).map(|id| id.index);
-        let first = position.bounds.map(IndexRange::first).filter(|first| Some(*first) > covered);
-        let last = position.bounds.map(IndexRange::last);
-        let mut watched = lock(&self.0.watched);
-        *watched = new;
-        self.0.first_uncovered.store(first.unwrap_or_default().0, Ordering::Release);
-        self.0.last.store(last.unwrap_or_default().0, Ordering::Release);
+    #[inline(always)]
+    pub(super) fn show(&self, outline: &Outline, last: Option<LogIndex>, hard: &HardState) {
+        let mut watched = self.watched();
+        let watched = watched.get_or_insert_default();
+        if watched.outline == *outline {
+            self.0.last.store(last.unwrap_or_default().0, Ordering::Release);
+        } else {
+            watched.outline = *outline;
+            self.begin_epoch(outline, last);
+        }
+        watched.last = last;
+        watched.hard.term = hard.term;
+        watched.hard.commit = hard.commit;
+        if watched.hard.vote != hard.vote {
+            watched.hard.vote.clone_from(&hard.vote);
+        }
+    }
+
+    pub(super) fn show_removal(&self) {
+        let mut watched = self.watched();
+        *watched = None;
+        self.begin_epoch(&Outline::default(), None);
+    }
+
+    /// The caller must hold the lock.
+    fn begin_epoch(&self, outline: &Outline, last: Option<LogIndex>) {
+        let covered = outline.compacted.or(outline.snapshot).map(|id| id.index);
+        let first_uncovered = outline.first.filter(|first| Some(*first) > covered);
+        let shared = &*self.0;
+        let store = |number: &AtomicU64, value: u64| number.store(value, Ordering::Release);
+        shared.epoch.fetch_add(1, Ordering::AcqRel);
+        store(&shared.first_uncovered, first_uncovered.unwrap_or_default().0);
+        store(&shared.last, last.unwrap_or_default().0);
+        store(&shared.newest_term, outline.newest_term.map_or(0, |id| id.term.0));
+        store(&shared.first_of_newest_term, outline.newest_term.map_or(0, |id| id.index.0));
+        shared.epoch.fetch_add(1, Ordering::AcqRel);
     }
 }
 
@@ -113,10 +169,12 @@ pub(crate) struct Positions {
 }
 
 impl Positions {
-    pub(super) fn watch(&mut self, number: GroupNo, current: Option<Watched>) -> PositionWatch {
-        let watch = self.watches.get_or_default(number);
-        watch.set(current);
-        watch.clone()
+    pub(super) fn watch(&mut self, number: GroupNo) -> PositionWatch {
+        self.watches.get_or_default(number).clone()
+    }
+
+    pub(super) fn forget(&mut self, number: GroupNo) {
+        self.watches.remove(number);
     }
 
     #[inline]
@@ -126,17 +184,14 @@ impl Positions {
         }
     }
 
-    /// Shows the changes of a whole batch.
+    /// A watched group that the current batch has changed. Each is returned once.
     #[inline]
-    pub(super) fn publish(&mut self, current: impl Fn(GroupNo) -> Option<Watched>) {
+    pub(super) fn next_changed(&mut self) -> Option<(GroupNo, &PositionWatch)> {
         while let Some(number) = self.changed.pop() {
-            let Some(watch) = self.watches.get(number) else { continue };
-            let watched = current(number);
-            let is_removed = watched.is_none();
-            watch.set(watched);
-            if is_removed {
-                self.watches.remove(number);
+            if let Some(watch) = self.watches.get(number) {
+                return Some((number, watch));
             }
         }
+        None
     }
 }

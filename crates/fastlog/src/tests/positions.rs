@@ -69,9 +69,9 @@ fn assert_is_current(watch: &PositionWatch, log: &FastLog, group: GroupNo) {
     assert!(first.is_none() || first == state.bounds.map(IndexRange::first));
     let last = watch.last_entry().map(|last| LogIndex(last.get()));
     assert_eq!(last, state.bounds.map(IndexRange::last));
-    assert_eq!(watch.hard_state(), Some(state.hard));
+    assert_eq!(watch.with_hard_state(Clone::clone), Some(state.hard));
     for index in (0..=log.last_index(group).unwrap_or_default().0 + 3).map(LogIndex) {
-        if let Some(term) = position.recent_term(index) {
+        if let Some(term) = watch.recent_term(index) {
             assert_eq!(Some(term), log.read(group, index).expect("read").map(|entry| entry.term));
         }
     }
@@ -129,16 +129,16 @@ fn a_group_is_watched_from_its_creation_to_its_removal() {
     batch.append(group, &[entry(1, 1, 1), entry(2, 2, 1)]).expect("fits");
     log.write(batch).expect("written");
     log.write(append_batch(group, &[entry(3, 2, 1)])).expect("written");
-    let position = watch.position().expect("created");
-    let terms = [1, 2, 3, 4].map(|index| position.recent_term(LogIndex(index)));
+    let terms = [1, 2, 3, 4].map(|index| watch.recent_term(LogIndex(index)));
     assert_eq!(terms, [None, Some(Term(2)), Some(Term(2)), None]);
     for (index, is_truncated) in [(4, false), (4, true)] {
-        log.write(append_batch(group, &[entry(index, 3, 1)])).expect("written");
-        assert_eq!(watch.position().expect("known").was_truncated_since(&position), is_truncated);
+        let epoch = watch.epoch();
+        log.write(append_batch(group, &[entry(index, 2, 1)])).expect("written");
+        assert_eq!(watch.epoch() != epoch, is_truncated);
     }
 
     let mut batch = Batch::new();
     batch.remove_group(group);
     log.write(batch).expect("written");
-    assert_eq!((watch.position(), watch.hard_state()), (None, None));
+    assert_eq!((watch.position(), watch.with_hard_state(Clone::clone)), (None, None));
 }

@@ -95,8 +95,16 @@ impl Tail {
         }
     }
 
-    /// Adds a small batch by copying it to the end of `last`, the batch before it. Returns false, and
-    /// changes nothing, if it needs [`Tail::add`].
+    /// Whether a batch is small, and directly follows `last`.
+    #[inline(always)]
+    pub(crate) fn may_join(&self, last: &Accepted, payload: &Payload) -> bool {
+        let len = payload.bytes().len();
+        let is_small = len <= JOINED_BATCH_BYTES_MAX && last.bytes.len() + len <= JOINED_BYTES_MAX;
+        is_small && last.end.place == self.end.place && self.fits_in_segment(payload)
+    }
+
+    /// Adds a batch that [may be joined](Tail::may_join) by copying it to the end of `last`. Returns false, and
+    /// changes nothing, if a reader shares the bytes of `last`.
     ///
     /// The bytes in the file are the same either way. But a flush then handles one buffer instead of
     /// hundreds, and the submitting thread keeps its own buffer, which is in its processor's cache.
@@ -108,19 +116,15 @@ impl Tail {
         syncs: &Syncs,
     ) -> bool {
         let start = last.bytes.len();
-        let len = payload.bytes().len();
-        let is_small = len <= JOINED_BATCH_BYTES_MAX && start + len <= JOINED_BYTES_MAX;
-        let is_adjacent = last.end.place == self.end.place && self.fits_in_segment(payload);
-        if !is_small || !is_adjacent {
-            return false;
-        }
         let Some(joined) = Arc::get_mut(&mut last.bytes) else { return false };
         self.seal(payload, syncs);
         let (bytes, later_frame_offsets) = std::mem::take(payload).into_parts();
         joined.extend_from_slice(&bytes);
         keep_for_reuse(bytes);
         last.later_frame_offsets.push(start);
-        last.later_frame_offsets.extend(later_frame_offsets.iter().map(|offset| start + offset));
+        for offset in later_frame_offsets {
+            last.later_frame_offsets.push(start + offset);
+        }
         last.end = self.end;
         true
     }
@@ -161,8 +165,18 @@ impl Accepted {
 
     /// Applies the records of all frames to `tables`.
     pub(crate) fn apply(&self, tables: &mut Tables) -> Result<(), ApplyError> {
-        let mut start = 0;
-        for frame in 0..=self.later_frame_offsets.len() {
+        self.apply_from(0, tables)
+    }
+
+    pub(crate) fn frames(&self) -> usize {
+        self.later_frame_offsets.len() + 1
+    }
+
+    /// Like [`Accepted::apply`], without the first `skipped` frames.
+    pub(crate) fn apply_from(&self, skipped: usize, tables: &mut Tables) -> Result<(), ApplyError> {
+        let first_offset = skipped.checked_sub(1).and_then(|at| self.later_frame_offsets.get(at));
+        let mut start = first_offset.copied().unwrap_or(0);
+        for frame in skipped..self.frames() {
             let end = self.later_frame_offsets.get(frame).copied().unwrap_or(self.bytes.len());
             let records = self.bytes.get(start + FRAME_HEADER_BYTES..end).unwrap_or_default();
             let offset = self.place.offset.saturating_add(start as u64);

@@ -251,6 +251,7 @@ pub fn hard_state_of(term: u64, vote: u64, commit: Option<u64>) -> HardState {
 }
 
 /// Appends a field with a number, unless `flavor` leaves it out.
+#[inline]
 fn put_number(out: &mut Vec<u8>, flavor: Flavor, field: u64, number: u64) {
     if number != 0 || flavor == Flavor::Raftpb {
         put_varint(out, field << 3);

@@ -36,6 +36,7 @@ impl Core {
     }
 
     /// Like [`Core::submit`], but the batch may wait for the others of its pass.
+    #[inline(always)]
     pub(crate) fn submit_gathered(self: &Arc<Self>, batch: Batch) -> Result<Receipt, Error> {
         self.submit_as(batch, Submission::Gathered)
     }
@@ -113,6 +114,7 @@ impl Core {
     }
 
     /// Releases the lock after a batch was accepted with a ticket.
+    #[inline(always)]
     fn finish_submit(&self, mut state: Locked<'_>, batch: &Batch, receipt: &Receipt) {
         if batch.removes_entries() {
             state.purging.submitted_removal = state.purging.submitted_removal.max(receipt.op);

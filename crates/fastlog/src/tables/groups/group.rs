@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::format::{FramePlace, OWN_RECORDS_SCHEMA, Op, SegmentNo};
 use crate::tables::base_bytes::key_bytes;
 use crate::tables::index::{EntryIndex, Span};
-use crate::tables::positions::{Position, Watched};
+use crate::tables::positions::{Outline, PositionWatch};
 use raftlog_model::{
     GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes, SnapshotNote,
     StableMap, StableValue,
@@ -72,16 +72,25 @@ impl Group {
     }
 
     #[inline]
-    pub(super) fn watched(&self) -> Watched {
+    pub(super) fn show_in(&self, watch: &PositionWatch) {
         let last_id = |note: &SnapshotNote| LogId { index: note.index, term: note.term };
-        let position = Position {
-            bounds: self.bounds,
+        let first = self.bounds.map(IndexRange::first);
+        let last = self.bounds.map(IndexRange::last);
+        let mut newest_term = None;
+        if let Some((range, term)) = self.entries.newest_of_one_term()
+            && let Some(first) = first
+            && last == Some(range.last())
+        {
+            newest_term = Some(LogId { index: range.first().max(first), term });
+        }
+        let outline = Outline {
+            first,
             compacted: self.compacted,
             snapshot: self.snapshot.as_ref().map(last_id),
-            newest: self.entries.newest_of_one_term(),
+            newest_term,
             last_truncation: self.truncations.last().map(|truncation| truncation.frame),
         };
-        Watched { position, hard: self.hard.clone() }
+        watch.show(&outline, last, &self.hard);
     }
 
     /// A copy with an empty index.

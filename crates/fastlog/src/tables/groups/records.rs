@@ -8,7 +8,7 @@ use crate::format::{
     Records, VERSION_WITH_GAPS,
 };
 use crate::tables::index::{EntryIndex, Span, spans_of};
-use raftlog_model::{GroupId, IndexRange, LogIndex, SharedBytes};
+use raftlog_model::{GroupId, HardState, IndexRange, LogIndex, SharedBytes};
 
 impl Tables {
     /// Applies the records of one frame of a complete batch.
@@ -38,10 +38,10 @@ impl Tables {
         }
         let number = record.group;
         self.positions.record_change(number);
-        match &record.op {
-            Op::Entries(entries) => self.append_record(place, number, entries),
+        match record.op {
+            Op::Entries(ref entries) => self.append_record(place, number, entries),
             // These two are frequent, and do not change the size of a base.
-            Op::HardState(_) => self.change_state(place, record),
+            Op::HardState(hard) => self.set_hard_state(number, hard),
             Op::Compaction(_) => self.change_and_recount(place, record),
             _ => {
                 let of_other_groups = self.state_bytes.saturating_sub(self.state_bytes_of(number));
@@ -133,9 +133,17 @@ impl Tables {
             Op::SnapshotNote(snapshot) => {
                 self.group_mut(number)?.snapshot = Some(snapshot.to_note());
             }
-            Op::HardState(hard) => self.group_mut(number)?.hard = hard,
+            Op::HardState(hard) => self.set_hard_state(number, hard)?,
             Op::StablePut { key, value } => self.group_mut(number)?.set_stable(key, Some(value)),
             Op::StableDelete { key } => self.group_mut(number)?.set_stable(key, None),
+        }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn set_hard_state(&mut self, number: GroupNo, hard: HardState) -> Result<(), ApplyError> {
+        if !self.base.is_skipped() {
+            self.group_mut(number)?.hard = hard;
         }
         Ok(())
     }

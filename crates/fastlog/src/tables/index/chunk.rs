@@ -120,6 +120,7 @@ impl Chunk {
             && span.range.first().0 - self.first.0 <= u64::from(u16::MAX)
     }
 
+    #[inline(always)]
     pub(super) fn push(&mut self, span: &Span) {
         let is_single = span.range.count() == 1;
         let lengths =
