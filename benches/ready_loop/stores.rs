@@ -4,23 +4,37 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use protobuf::Message as _;
 use raft::prelude::*;
 use raft::storage::MemStorage;
 use raft::{GetEntriesContext, StorageError};
 use raft_engine::{Command, Engine, LogBatch, MessageExt, ReadableSize};
-use raftlog_raft_rs::LogStore;
+use raftlog_raft_rs::{LogStore, Persisting};
 
 use crate::Result;
 
-/// What stores the `Ready`s of all groups of a node.
-pub trait Log {
-    type Store: Storage;
-    fn create(&mut self, group: u64) -> Result<Self::Store>;
-    /// Returns when all of them are durable.
-    fn persist(&mut self, nodes: &[RawNode<Self::Store>], readies: &[Ready]) -> Result<()>;
-    fn compact_before(&mut self, nodes: &[RawNode<Self::Store>], first: u64) -> Result<()>;
+/// The part of a write that waits for the disk.
+pub type Wait = Box<dyn FnOnce() -> Result<()> + Send>;
+
+/// What stores the `Ready`s of all groups of a node. Each thread of the node has a clone.
+pub trait Log: Clone + Send + 'static {
+    type Store: Storage + Send;
+    fn create(&self, group: u64) -> Result<Self::Store>;
+    /// The `nodes` are those of consecutive groups.
+    fn submit(
+        &self,
+        first_group: u64,
+        nodes: &[RawNode<Self::Store>],
+        readies: &[Ready],
+    ) -> Result<Wait>;
+    fn compact_before(
+        &self,
+        first_group: u64,
+        nodes: &[RawNode<Self::Store>],
+        first: u64,
+    ) -> Result<()>;
 }
 
 fn members() -> ConfState {
@@ -37,71 +51,88 @@ fn remember(store: &MemStorage, ready: &Ready) -> Result<()> {
 }
 
 /// The limit: entries in memory, and one write and one sync of their bytes into a file that is reused.
+#[derive(Clone)]
 pub struct Limit {
-    pub file: File,
-    pub offset: u64,
-    pub bytes: Vec<u8>,
+    file: Arc<File>,
+    written_bytes: Arc<AtomicU64>,
+}
+
+impl Limit {
+    const FILE_BYTES: u64 = 64 << 20;
+
+    pub fn open(path: &Path) -> Result<Limit> {
+        Ok(Limit { file: Arc::new(File::create(path)?), written_bytes: Arc::default() })
+    }
+}
+
+fn forget_before(nodes: &[RawNode<MemStorage>], first: u64) -> Result<()> {
+    for node in nodes {
+        node.store().wl().compact(first)?;
+    }
+    Ok(())
 }
 
 impl Log for Limit {
     type Store = MemStorage;
 
-    fn create(&mut self, _group: u64) -> Result<MemStorage> {
+    fn create(&self, _group: u64) -> Result<MemStorage> {
         Ok(MemStorage::new_with_conf_state(members()))
     }
 
-    fn persist(&mut self, nodes: &[RawNode<MemStorage>], readies: &[Ready]) -> Result<()> {
-        self.bytes.clear();
+    fn submit(&self, _: u64, nodes: &[RawNode<MemStorage>], readies: &[Ready]) -> Result<Wait> {
+        let mut bytes = Vec::new();
         for (node, ready) in nodes.iter().zip(readies) {
             remember(node.store(), ready)?;
             for entry in ready.entries() {
-                entry.write_to_vec(&mut self.bytes)?;
+                entry.write_to_vec(&mut bytes)?;
             }
         }
-        self.file.write_all_at(&self.bytes, self.offset)?;
-        self.offset = (self.offset + self.bytes.len() as u64) % (64 << 20);
-        Ok(self.file.sync_data()?)
+        let before = self.written_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        let file = Arc::clone(&self.file);
+        Ok(Box::new(move || {
+            file.write_all_at(&bytes, before % Limit::FILE_BYTES)?;
+            Ok(file.sync_data()?)
+        }))
     }
 
-    fn compact_before(&mut self, nodes: &[RawNode<MemStorage>], first: u64) -> Result<()> {
-        for node in nodes {
-            node.store().wl().compact(first)?;
-        }
-        Ok(())
+    fn compact_before(&self, _: u64, nodes: &[RawNode<MemStorage>], first: u64) -> Result<()> {
+        forget_before(nodes, first)
     }
 }
 
-pub struct FastLog(pub raftlog_raft_rs::Groups<LogStore>);
+#[derive(Clone)]
+pub struct FastLog(pub Arc<raftlog_raft_rs::Groups<LogStore>>);
+
+fn wait_for_all(writes: Vec<Persisting>) -> Result<()> {
+    for write in writes {
+        write.wait()?;
+    }
+    Ok(())
+}
 
 impl Log for FastLog {
     type Store = LogStore;
 
-    fn create(&mut self, group: u64) -> Result<LogStore> {
+    fn create(&self, group: u64) -> Result<LogStore> {
         let store = self.0.create(&group.to_string())?;
         store.set_conf_state(&members())?;
         Ok(store)
     }
 
-    fn persist(&mut self, nodes: &[RawNode<LogStore>], readies: &[Ready]) -> Result<()> {
+    fn submit(&self, _: u64, nodes: &[RawNode<LogStore>], readies: &[Ready]) -> Result<Wait> {
         let mut writes = Vec::with_capacity(nodes.len());
         for (node, ready) in nodes.iter().zip(readies) {
             writes.push(node.store().submit(ready)?);
         }
-        for write in writes {
-            write.wait()?;
-        }
-        Ok(())
+        Ok(Box::new(move || wait_for_all(writes)))
     }
 
-    fn compact_before(&mut self, nodes: &[RawNode<LogStore>], first: u64) -> Result<()> {
+    fn compact_before(&self, _: u64, nodes: &[RawNode<LogStore>], first: u64) -> Result<()> {
         let mut writes = Vec::with_capacity(nodes.len());
         for node in nodes {
             writes.push(node.store().submit_compact_before(first)?);
         }
-        for write in writes {
-            write.wait()?;
-        }
-        Ok(())
+        wait_for_all(writes)
     }
 }
 
@@ -128,21 +159,21 @@ pub fn open_engine(dir: &Path) -> Result<Arc<Engine>> {
     Ok(Arc::new(Engine::open(config)?))
 }
 
-fn write_to_engine(engine: &Engine, readies: &[Ready]) -> Result<()> {
+fn submit_to_engine(engine: &Arc<Engine>, first_group: u64, readies: &[Ready]) -> Result<Wait> {
     let mut batch = LogBatch::with_capacity(2 * readies.len());
-    for (group, ready) in (1..).zip(readies) {
+    for (group, ready) in (first_group..).zip(readies) {
         batch.add_entries::<Indexed>(group, ready.entries())?;
         if let Some(hard) = ready.hs() {
             batch.put_message(group, b"h".to_vec(), hard)?;
         }
     }
-    engine.write(&mut batch, true)?;
-    Ok(())
+    let engine = Arc::clone(engine);
+    Ok(Box::new(move || Ok(engine.write(&mut batch, true).map(drop)?)))
 }
 
-fn compact_engine(engine: &Engine, groups: usize, first: u64) -> Result<()> {
+fn compact_engine(engine: &Engine, first_group: u64, groups: usize, first: u64) -> Result<()> {
     let mut batch = LogBatch::default();
-    for group in 1..=groups as u64 {
+    for group in (first_group..).take(groups) {
         batch.add_command(group, Command::Compact { index: first });
     }
     engine.write(&mut batch, true)?;
@@ -151,31 +182,41 @@ fn compact_engine(engine: &Engine, groups: usize, first: u64) -> Result<()> {
 }
 
 /// raft-engine as TiKV uses it: every read comes from a cache of the application.
+#[derive(Clone)]
 pub struct CachedEngine(pub Arc<Engine>);
 
 impl Log for CachedEngine {
     type Store = MemStorage;
 
-    fn create(&mut self, _group: u64) -> Result<MemStorage> {
+    fn create(&self, _group: u64) -> Result<MemStorage> {
         Ok(MemStorage::new_with_conf_state(members()))
     }
 
-    fn persist(&mut self, nodes: &[RawNode<MemStorage>], readies: &[Ready]) -> Result<()> {
+    fn submit(
+        &self,
+        first_group: u64,
+        nodes: &[RawNode<MemStorage>],
+        readies: &[Ready],
+    ) -> Result<Wait> {
         for (node, ready) in nodes.iter().zip(readies) {
             remember(node.store(), ready)?;
         }
-        write_to_engine(&self.0, readies)
+        submit_to_engine(&self.0, first_group, readies)
     }
 
-    fn compact_before(&mut self, nodes: &[RawNode<MemStorage>], first: u64) -> Result<()> {
-        for node in nodes {
-            node.store().wl().compact(first)?;
-        }
-        compact_engine(&self.0, nodes.len(), first)
+    fn compact_before(
+        &self,
+        first_group: u64,
+        nodes: &[RawNode<MemStorage>],
+        first: u64,
+    ) -> Result<()> {
+        forget_before(nodes, first)?;
+        compact_engine(&self.0, first_group, nodes.len(), first)
     }
 }
 
 /// raft-engine behind the shortest `Storage` that works, without a cache.
+#[derive(Clone)]
 pub struct PlainEngine(pub Arc<Engine>);
 
 pub struct EngineGroup {
@@ -229,15 +270,25 @@ impl Storage for EngineGroup {
 impl Log for PlainEngine {
     type Store = EngineGroup;
 
-    fn create(&mut self, group: u64) -> Result<EngineGroup> {
+    fn create(&self, group: u64) -> Result<EngineGroup> {
         Ok(EngineGroup { engine: Arc::clone(&self.0), group })
     }
 
-    fn persist(&mut self, _nodes: &[RawNode<EngineGroup>], readies: &[Ready]) -> Result<()> {
-        write_to_engine(&self.0, readies)
+    fn submit(
+        &self,
+        first_group: u64,
+        _nodes: &[RawNode<EngineGroup>],
+        readies: &[Ready],
+    ) -> Result<Wait> {
+        submit_to_engine(&self.0, first_group, readies)
     }
 
-    fn compact_before(&mut self, nodes: &[RawNode<EngineGroup>], first: u64) -> Result<()> {
-        compact_engine(&self.0, nodes.len(), first)
+    fn compact_before(
+        &self,
+        first_group: u64,
+        nodes: &[RawNode<EngineGroup>],
+        first: u64,
+    ) -> Result<()> {
+        compact_engine(&self.0, first_group, nodes.len(), first)
     }
 }

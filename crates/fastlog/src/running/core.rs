@@ -58,6 +58,8 @@ pub(crate) struct Core {
     flush_wakeups: CachePadded<AtomicU64>,
     /// Incremented when callbacks become ready. The thread that runs callbacks watches it.
     new_callbacks: CachePadded<AtomicU64>,
+    /// A wait for this operation or an earlier one has nothing to do, and so needs no lock.
+    finished_op: CachePadded<AtomicU64>,
     /// Wakes the log's own threads.
     chore_is_due: PerChore<Condvar>,
     syncs: Arc<Syncs>,
@@ -112,6 +114,7 @@ impl Core {
             wakeups: CachePadded::default(),
             flush_wakeups: CachePadded::default(),
             new_callbacks: CachePadded::default(),
+            finished_op: CachePadded::default(),
             chore_is_due: PerChore::default(),
             syncs: Arc::clone(&writer.syncs),
             spares: Arc::clone(&writer.spares),

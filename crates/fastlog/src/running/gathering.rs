@@ -9,6 +9,8 @@
 
 use std::time::Duration;
 
+use crate::support::watermarks::OpNo;
+
 /// A pass is held for at most this long.
 pub(super) const AGE_MAX: Duration = Duration::from_millis(5);
 /// A node that lets this long pass between its last batch and its wait does other work meanwhile, such as
@@ -21,8 +23,9 @@ const BUSY_SYNCS: u32 = 3;
 
 #[derive(Default)]
 pub(crate) struct Gathering {
-    /// The batches of the current pass, and when the last one came.
+    /// The batches of the current pass, the first of them, and when the last one came.
     batches: usize,
+    first_op: OpNo,
     last_arrival: Duration,
     /// The batches of the previous pass, and whether the node did other work before it waited for them.
     previous_batches: usize,
@@ -34,8 +37,11 @@ pub(crate) struct Gathering {
 impl Gathering {
     /// Records a batch. Returns how long its flush waits for the next one, or `None` if it begins now.
     #[inline]
-    pub(super) fn record_batch(&mut self, now: Duration) -> Option<Duration> {
+    pub(super) fn record_batch(&mut self, op: OpNo, now: Duration) -> Option<Duration> {
         let is_busy = self.interval_of_looks(now).is_some();
+        if self.batches == 0 {
+            self.first_op = op;
+        }
         self.batches += 1;
         self.last_arrival = now;
         if self.did_other_work {
@@ -55,10 +61,17 @@ impl Gathering {
         is_busy.then_some(self.sync_time)
     }
 
-    /// Records that somebody waits. `now` is only called if that ends a pass.
+    /// The last operation for which a wait does not end the current pass. A node with asynchronous writes
+    /// waits for the previous pass while it submits this one.
     #[inline]
-    pub(super) fn record_wait(&mut self, now: impl FnOnce() -> Duration) {
-        if self.batches == 0 {
+    pub(super) fn last_before_pass(&self) -> OpNo {
+        if self.batches == 0 { OpNo(u64::MAX) } else { OpNo(self.first_op.0 - 1) }
+    }
+
+    /// Records that somebody waits for `op`. `now` is only called if that ends a pass.
+    #[inline]
+    pub(super) fn record_wait(&mut self, op: OpNo, now: impl FnOnce() -> Duration) {
+        if op <= self.last_before_pass() {
             return;
         }
         self.previous_batches = std::mem::take(&mut self.batches);

@@ -245,7 +245,7 @@ impl State {
         if !rides {
             self.count_for_callback_commit(batch, op);
         }
-        self.update_hold(submission, rides);
+        self.update_hold(op, submission, rides);
 
         if ack > self.promise.ack {
             // A vote, for example, is acknowledged at a later mark than is usual in this mode. It
@@ -294,13 +294,13 @@ impl State {
     }
 
     #[inline(always)]
-    fn update_hold(&mut self, submission: Submission, rides: bool) {
+    fn update_hold(&mut self, op: OpNo, submission: Submission, rides: bool) {
         match submission {
             Submission::Held => self.queue.hold.add(self.clock.now()),
             _ if rides => {}
             Submission::Gathered => {
                 let now = self.clock.now();
-                match self.gathering.record_batch(now) {
+                match self.gathering.record_batch(op, now) {
                     Some(pause) => self.queue.hold.gather(now, pause),
                     None => self.queue.hold = Hold::Released,
                 }
@@ -386,7 +386,7 @@ impl State {
     /// Records that somebody waits for `op` to reach `mark`.
     #[inline]
     pub(super) fn record_waiter(&mut self, op: OpNo, mark: Ack) {
-        self.gathering.record_wait(|| self.clock.now());
+        self.gathering.record_wait(op, || self.clock.now());
         if self.progress.is_queued(op) {
             self.queue.record_waiter(op, mark);
         }

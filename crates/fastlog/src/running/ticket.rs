@@ -85,9 +85,13 @@ impl Ticket {
     /// # Errors
     /// As [`Ticket::wait`].
     pub fn wait_for(&self, mark: Ack) -> Result<(), Error> {
+        let result = if self.core.has_finished(self.op(), &self.receipt.failure) {
+            Some(Ok(()))
+        } else {
+            self.core.wait(None, self.wait_at(mark, None))
+        };
         // Without a deadline, the result is never `None`.
-        self.report(mark, self.core.wait(None, self.wait_at(mark, None)))
-            .unwrap_or(Err(Error::Closed))
+        self.report(mark, result).unwrap_or(Err(Error::Closed))
     }
 
     /// Like [`Ticket::wait_for`], but returns `None` if [`FastLog::now`](crate::FastLog::now)

@@ -114,3 +114,42 @@ fn a_busy_node_flushes_its_lone_batch_itself() {
     assert!(!node.is_synced_after(Duration::ZERO, &ticket));
     assert!(node.is_synced_after(SYNC_TIME, &ticket));
 }
+
+#[test]
+fn a_late_wait_for_the_previous_pass_does_not_split_this_one() {
+    let node = Node::after_pass(4, Duration::ZERO);
+    let previous = Vec::from_iter((0..4).map(|group| node.submit(group)));
+    previous[0].wait_for(Ack::Durable).expect("synced");
+    node.log.core.state().gathering.sync_time = SYNC_TIME;
+    for (group, earlier) in previous.iter().enumerate() {
+        let ticket = node.submit(group);
+        earlier.wait_for(Ack::Durable).expect("synced");
+        assert!(!node.is_synced_after(Duration::ZERO, &ticket));
+    }
+}
+
+#[test]
+fn joined_batches_are_read_at_once_and_after_a_restart() {
+    let node = Node::after_pass(4, Duration::ZERO);
+    let read = |log: &FastLog, group| log.read(node.groups[group], LogIndex(1)).expect("read");
+    let mut kept_by_reader = None;
+    for group in 4..30 {
+        drop(node.submit(group));
+        assert_eq!(node.log.term(node.groups[group], LogIndex(1)), Some(Term(1)));
+        // The batch whose bytes this reader shares cannot grow any more.
+        if group == 20 {
+            kept_by_reader = read(&node.log, 12);
+        }
+    }
+    assert_eq!(kept_by_reader, Some(entry(1, 1, 10)));
+    assert!((4..30).all(|group| read(&node.log, group) == kept_by_reader));
+    node.log.close_shared().expect("closed");
+    let reopened = FastLog::open(
+        Arc::new(node.fs.clone()),
+        Arc::new(SimClock::new()),
+        node.log.core.dir(),
+        &options(),
+    );
+    let reopened = reopened.expect("opened");
+    assert!((4..30).all(|group| read(&reopened, group) == kept_by_reader));
+}

@@ -266,3 +266,20 @@ fn a_reader_fails_where_its_entries_were_replaced() {
     log.write(batch).expect("compacted");
     assert_eq!(reader.filter(Result::is_ok).count(), 100);
 }
+
+#[test]
+fn loans_are_taken_from_the_budget() {
+    const BUDGET_BYTES: u64 = 1 << 20;
+    let memory = Memory::Eager { budget_bytes: BUDGET_BYTES };
+    let (_fs, log, group) = fresh(&Options { memory, segment_bytes: Some(4 << 20), ..options() });
+    let mut loan = log.memory_loan();
+    assert!(loan.try_grow(BUDGET_BYTES / 4));
+    assert!(!log.memory_loan().try_grow(1));
+    for index in 1..=20 {
+        log.write(append_batch(group, &[entry(index, 1, 100_000)])).expect("written");
+        assert!(log.kept_bytes() <= BUDGET_BYTES);
+    }
+    let with_loan = log.kept_bytes();
+    drop(loan);
+    assert_eq!(log.kept_bytes(), with_loan - BUDGET_BYTES / 4);
+}

@@ -24,12 +24,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use measure::Sample;
+use measure::{Contender, Sample};
 use stores::Store;
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// Measure the stores without a cluster: append, commit, read for the state machine, and purge
+    /// Measure stores for openraft 0.10 without a cluster: append, commit, read for the state machine, and purge
     #[arg(long)]
     alone: bool,
     /// How often each store runs in each row
@@ -56,21 +56,15 @@ pub async fn run(options: Options) -> Result<()> {
         Some(dir) => dir,
         None => std::env::current_exe()?.with_file_name(""),
     };
-    // Without a cluster, each group has one client.
-    let loads: &[_] =
-        if options.alone { &[(1, 1), (64, 64)] } else { &[(1, 1), (1, 32), (64, 1), (64, 32)] };
+    if options.alone {
+        return alone::run(&dir, options.rounds.get(), time).await;
+    }
     let mut rows = Vec::new();
-    for &(groups, clients) in loads {
+    for (groups, clients) in [(1, 1), (1, 32), (64, 1), (64, 32)] {
         progress(&format!("measuring {groups} groups, {clients} clients"));
         let mut contenders = Vec::new();
         for store in Store::choices(groups) {
-            let started = if options.alone {
-                alone::Contender::start(&dir, store, groups).await.map(Contender::Alone)
-            } else {
-                measure::Contender::start(&dir, store, groups, clients)
-                    .await
-                    .map(Contender::Cluster)
-            };
+            let started = Contender::start(&dir, store, groups, clients).await;
             contenders.push((store, started.context(store.label())?));
         }
         let mut samples = Vec::new();
@@ -86,29 +80,8 @@ pub async fn run(options: Options) -> Result<()> {
         }
         rows.push(Row { groups, clients, samples });
     }
-    report::print(&rows, options.alone, options.rounds.get(), time);
+    report::print(&rows, options.rounds.get(), time);
     Ok(())
-}
-
-enum Contender {
-    Alone(alone::Contender),
-    Cluster(measure::Contender),
-}
-
-impl Contender {
-    async fn measure(&mut self, time: Duration) -> Result<Sample> {
-        match self {
-            Contender::Alone(store) => store.measure(time).await,
-            Contender::Cluster(cluster) => cluster.measure(time).await,
-        }
-    }
-
-    async fn finish(self) -> Result<()> {
-        match self {
-            Contender::Alone(store) => store.finish().await,
-            Contender::Cluster(cluster) => cluster.finish().await,
-        }
-    }
 }
 
 #[allow(clippy::print_stderr, reason = "standard output has only the tables")]

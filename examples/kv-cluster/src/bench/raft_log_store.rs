@@ -20,7 +20,7 @@ use crate::types::{Entry, LogId, StorageError, Types, Vote, read_failed, write_f
 
 /// A value in postcard, like those of the other stores.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Coded<T>(T);
+pub struct Coded<T>(pub T);
 
 impl<T: Serialize> Encode for Coded<T> {
     fn encode<W: Write>(&self, writer: W) -> io::Result<usize> {

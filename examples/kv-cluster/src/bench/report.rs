@@ -14,12 +14,11 @@ const PEERS: [(&str, [Store; 2]); 4] = [
     ("memory", [Store::Memory; 2]),
 ];
 
-pub fn print(rows: &[Row], alone: bool, rounds: usize, time: Duration) {
+pub fn print(rows: &[Row], rounds: usize, time: Duration) {
     if cfg!(debug_assertions) {
         println!("This is a debug build. Measure with --release.\n");
     }
-    let place = if alone { "on one store without a cluster" } else { "on three nodes" };
-    println!("Client writes a second {place}, with values of {VALUE_BYTES} bytes.");
+    println!("Client writes a second on three nodes, with values of {VALUE_BYTES} bytes.");
     println!(
         "Median of {rounds} interleaved rounds of {time:?}; each peer at its better setting.\n"
     );
@@ -54,9 +53,7 @@ pub fn print(rows: &[Row], alone: bool, rounds: usize, time: Duration) {
         println!("| {} | {} | {} |", row.groups, row.clients, cells.join(" | "));
     }
 
-    if !alone {
-        print_syncs(rows);
-    }
+    print_syncs(rows);
 }
 
 fn print_syncs(rows: &[Row]) {
@@ -70,11 +67,11 @@ fn print_syncs(rows: &[Row]) {
     }
 }
 
-fn cell(value: Option<f64>, decimals: usize) -> String {
+pub fn cell(value: Option<f64>, decimals: usize) -> String {
     value.map_or("-".into(), |value| format!("{value:.decimals$}"))
 }
 
-fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
+pub fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
     let mut values: Vec<f64> = values.collect();
     values.sort_by(f64::total_cmp);
     let lower = values.len().checked_sub(1)? / 2;

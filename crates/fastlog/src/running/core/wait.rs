@@ -43,6 +43,12 @@ enum Action {
 }
 
 impl Core {
+    /// Whether `op` is known to be durable. The tickets of a pass are awaited one by one, after the same sync.
+    #[inline]
+    pub(crate) fn has_finished(&self, op: OpNo, failure: &Failure) -> bool {
+        op.0 <= self.finished_op.load(Ordering::Acquire) && failure.of(op).is_none()
+    }
+
     /// Returns the result of the operation, or `None` if the deadline comes first. `locked` is the
     /// state lock, if the caller holds it.
     #[inline(always)]
@@ -62,7 +68,12 @@ impl Core {
             let is_accepted = wait.op <= state.progress.marks.accepted;
             let role = if is_accepted { Role::Submitter } else { Role::Other };
             match self.next_action(&mut state, wait) {
-                Action::Finish(result) => return Some(result),
+                Action::Finish(result) => {
+                    let finished =
+                        state.progress.marks.durable.min(state.gathering.last_before_pass());
+                    self.finished_op.store(finished.0, Ordering::Release);
+                    return Some(result);
+                }
                 Action::TimeOut => return None,
                 Action::Delegate => {
                     self.delegate(&mut state, wait);
