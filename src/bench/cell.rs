@@ -181,6 +181,13 @@ impl Engine {
         matches!(self, Engine::RaftEngine | Engine::Fjall | Engine::OkayWal | Engine::RaftLog)
     }
 
+    /// Whether another project's engine has filled and reused files before it is timed. `None` for FastLog and
+    /// the limits.
+    pub fn is_aged(self) -> Option<bool> {
+        let is_other_project = self != Engine::FastLog && !self.is_limit();
+        is_other_project.then_some(self == Engine::RaftEngine)
+    }
+
     /// Whether this build includes the engine.
     pub fn is_built_in(self) -> bool {
         !self.is_peer() || cfg!(feature = "bench-peers")
@@ -373,6 +380,7 @@ impl Cell {
         let (factor, more) = match self.engine {
             engine if engine.is_limit() => (2, 64 << 20),
             Engine::FastLog => (4, 256 << 20),
+            Engine::RaftEngine => (4, 384 << 20),
             _ => (4, 64 << 20),
         };
         values.saturating_mul(factor).saturating_add(more)

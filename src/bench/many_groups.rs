@@ -81,6 +81,8 @@ const CASES: [Case; 5] = [
 pub(crate) struct ManyGroupsRow {
     /// The engine.
     pub(crate) engine: &'static str,
+    /// Whether the engine has filled and reused files before it was timed; null for FastLog and the limits.
+    pub(crate) aged: Option<bool>,
     /// How the thread submits and waits: `callbacks`, `burst` or `submit`.
     pub(crate) operation: &'static str,
     /// Number of groups.
@@ -132,6 +134,7 @@ impl Contender {
         let syncs = Vec::from_iter(self.turns.iter().map(|turn| turn.syncs_per_pass));
         ManyGroupsRow {
             engine: self.engine.as_str(),
+            aged: self.engine.is_aged(),
             operation: case.pattern.as_str(),
             groups: case.groups,
             value_bytes: VALUE.0 as u64,

@@ -65,6 +65,8 @@ impl Latency {
 pub struct Row {
     /// The engine.
     pub engine: &'static str,
+    /// Whether the engine has filled and reused files before it was timed; null for FastLog and the limits.
+    pub aged: Option<bool>,
     /// The workload's letter.
     pub workload: &'static str,
     /// What each call did.
@@ -154,6 +156,7 @@ impl MeasuredCell {
         let is_opening = is_measured && cell.workload == Workload::G;
         Row {
             engine: cell.engine.as_str(),
+            aged: cell.engine.is_aged(),
             workload: cell.workload.as_str(),
             operation: cell.operation.as_str(),
             durability: cell.durability.as_i8(),

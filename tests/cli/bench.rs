@@ -190,6 +190,16 @@ fn without_the_limit_engine_there_is_no_ratio_and_no_verdict() {
 }
 
 #[test]
+fn the_first_lines_leave_out_a_mode_that_acknowledges_before_the_write() {
+    let arguments = "--workload A --engine limit,fastlog,redb --value-size 128";
+    let temp = BenchDir::new();
+    let (code, stdout, stderr) = temp.bench(&format!("{arguments} --strategy mem-first {SHORT}"));
+    assert_eq!(code, 0, "{stderr}");
+    assert!(stdout.contains("fastlog mem-first") && stdout.contains("redb (not aged)"), "{stdout}");
+    assert!(!stdout.contains("times as fast"), "{stdout}");
+}
+
+#[test]
 fn the_first_lines_compare_fastlog_with_the_others_and_only_verbose_shows_targets() {
     let temp = BenchDir::new();
     let arguments = format!("--workload A --engine limit,fastlog,redb --value-size 128 {SHORT}");
@@ -198,7 +208,7 @@ fn the_first_lines_compare_fastlog_with_the_others_and_only_verbose_shows_target
     let first_lines = Vec::from_iter(stdout.lines().take(3));
     assert_eq!(first_lines[0], "FastLog on this disk:");
     assert!(first_lines[1].ends_with("times as fast as the limit"), "{stdout}");
-    assert!(first_lines[2].ends_with("times as fast as redb"), "{stdout}");
+    assert!(first_lines[2].ends_with("times as fast as redb (not aged)"), "{stdout}");
     assert!(!stdout.contains("target"), "{stdout}");
     let (_, verbose, _) = temp.bench(&format!("{arguments} -v"));
     assert!(verbose.contains("speed target"), "{verbose}");

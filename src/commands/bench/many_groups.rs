@@ -82,7 +82,7 @@ fn table(rows: &[ManyGroupsRow], shows_targets: bool) -> Grid {
         let subject = format!("{}, {} groups", row.operation, row.groups);
         let mut cells = vec![
             if subject == previous { String::new() } else { subject.clone() },
-            row.engine.to_owned(),
+            measured::engine_and_age(row.engine, row.aged),
             words::grouped(row.ops_per_s.median.round() as u64),
             or_dash(row.ratio_to_limit.map(with_range)),
             format!("{:.2}", row.syncs_per_pass.median),

@@ -8,6 +8,7 @@ mod workloads;
 
 use crate::bench::ageing::{AgeingRow, Unit};
 use crate::bench::{BenchResult, JobRow, Machine, Peer};
+pub use crate::ui::report::measured::workloads::engine_and_age;
 use crate::ui::report::measured::workloads::{met_or_missed, with_range};
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, words};

@@ -1,18 +1,23 @@
 //! Benchmarks raft-engine. Compression is off, so that it writes as many bytes as the other
-//! engines. Its files are prefilled, like FastLog's.
+//! engines. Its files are prefilled, like FastLog's, and it is aged, because it is much slower in its first file.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use protobuf::well_known_types::BytesValue;
-use raft_engine::{Config, Engine, LogBatch, MessageExt, ReadableSize};
+use raft_engine::{Command, Config, Engine, LogBatch, MessageExt, ReadableSize};
 
 use crate::bench::engines::peers::find_by_group;
 use crate::bench::engines::{Setup, SyncSchedule};
 use crate::bench::{Error, cell};
-use crate::model::{Entry, IndexRange, LogIndex};
+use crate::model::{Entry, IndexRange, LogIndex, Term};
 
 /// Approximate total size of the prefilled files.
 const PREFILL_SIZE: ReadableSize = ReadableSize::mb(256);
+
+const FILE_SIZE: ReadableSize = ReadableSize::mb(64);
+/// The files that are filled and purged before the measurement.
+const AGEING_FILES: u64 = 2;
+const AGEING_ENTRY_BYTES: usize = 1 << 20;
 
 pub(super) struct Log {
     engine: Engine,
@@ -42,13 +47,14 @@ impl Log {
         let config = Config {
             dir: setup.dir.to_string_lossy().into_owned(),
             batch_compression_threshold: ReadableSize(0),
-            target_file_size: ReadableSize::mb(64),
+            target_file_size: FILE_SIZE,
             purge_threshold: PREFILL_SIZE,
             enable_log_recycle: true,
             prefill_for_recycle: true,
             ..Config::default()
         };
         let engine = Engine::open(config).map_err(failed)?;
+        age(&engine, region(setup.group_count())).map_err(failed)?;
         let groups = (0..setup.group_count()).map(|_| Mutex::default()).collect();
         Ok(Log { engine, groups, sync_schedule: SyncSchedule::new(setup, setup.cell.durability) })
     }
@@ -73,6 +79,21 @@ impl Log {
         }
         Ok(values)
     }
+}
+
+/// Fills files from the unused `region`, and lets the engine recycle them.
+fn age(engine: &Engine, region: u64) -> raft_engine::Result<()> {
+    let mut entry = Entry::command(LogIndex(1), Term(1), &vec![1; AGEING_ENTRY_BYTES]);
+    let mut batch = LogBatch::default();
+    let is_synced = true;
+    for index in 1..=AGEING_FILES * FILE_SIZE.0 / AGEING_ENTRY_BYTES as u64 + 1 {
+        entry.index = LogIndex(index);
+        batch.add_entries::<IndexAndValue>(region, &[encode(&entry)])?;
+        engine.write(&mut batch, is_synced)?;
+    }
+    batch.add_command(region, Command::Clean);
+    engine.write(&mut batch, is_synced)?;
+    engine.purge_expired_files().map(drop)
 }
 
 /// The region id for a group. raft-engine calls groups regions, and TiKV numbers them from 1.

@@ -1,13 +1,17 @@
 //! The first lines of `bench`: how FastLog compares with the limit and the other engines on this disk.
 
 use crate::bench::cell::Engine;
-use crate::bench::{BenchResult, Row};
+use crate::bench::{BenchResult, Row, Strategy};
+use crate::ui::report::measured::workloads::engine_and_age;
 use crate::ui::report::{Paint, words};
 
 /// Empty if nothing was measured that could be compared.
 pub fn text(result: &BenchResult, paint: Paint) -> String {
-    let of_fastlog =
-        Vec::from_iter(result.rows.iter().filter(|row| row.engine == Engine::FastLog.as_str()));
+    // With memory first, FastLog acknowledges entries that it has not written, and no other engine does.
+    let has_same_guarantee = |row: &&Row| {
+        row.engine == Engine::FastLog.as_str() && row.strategy != Some(Strategy::MemFirst.as_str())
+    };
+    let of_fastlog = Vec::from_iter(result.rows.iter().filter(has_same_guarantee));
     let mut lines = Vec::new();
     let to_limit = of_fastlog.iter().filter_map(|row| Some(row.ratio_to_limit?.median));
     lines.extend(range_of(to_limit.collect(), "times as fast as the limit"));
@@ -15,18 +19,19 @@ pub fn text(result: &BenchResult, paint: Paint) -> String {
     for row in &result.rows {
         let is_other =
             row.engine != Engine::FastLog.as_str() && row.engine != Engine::Limit.as_str();
-        if is_other && !others.contains(&row.engine) {
-            others.push(row.engine);
+        if is_other && !others.contains(&(row.engine, row.aged)) {
+            others.push((row.engine, row.aged));
         }
     }
-    for engine in others {
+    for (engine, aged) in others {
         let ratio_to_engine = |own: &&Row| {
             let mut rows = result.rows.iter();
             let other = rows.find(|row| row.engine == engine && is_same_work(row, own))?;
             Some(own.ops_per_s?.median / other.ops_per_s.filter(|rate| rate.median > 0.0)?.median)
         };
         let ratios = of_fastlog.iter().filter_map(ratio_to_engine);
-        lines.extend(range_of(ratios.collect(), &format!("times as fast as {engine}")));
+        let name = engine_and_age(engine, aged);
+        lines.extend(range_of(ratios.collect(), &format!("times as fast as {name}")));
     }
     let mut text = String::new();
     if !lines.is_empty() {

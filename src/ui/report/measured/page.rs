@@ -4,7 +4,7 @@
 use crate::bench::{BenchResult, Row, Spread};
 use crate::ui::report::html::{Bar, bars, escaped, page};
 use crate::ui::report::measured::machine;
-use crate::ui::report::measured::workloads::{self, engine_and_mode, subject};
+use crate::ui::report::measured::workloads::{self, engine_and_age, engine_and_mode, subject};
 
 /// Renders the page. `command` is the command line that reproduces the result.
 pub(crate) fn html(result: &BenchResult, command: &str) -> String {
@@ -50,7 +50,8 @@ fn headline(result: &BenchResult) -> String {
     let met = result.rows.iter().filter(|row| row.met == Some(true)).count();
     let ratio_of = |name: &str| {
         let row = result.rows.iter().find(|row| {
-            row.workload == "A" && row.value_bytes == 1_024 && engine_and_mode(row) == name
+            let is_usual_mode = engine_and_mode(row) == engine_and_age(name, row.aged);
+            row.workload == "A" && row.value_bytes == 1_024 && is_usual_mode
         })?;
         Some(format!("{:.2}", row.ratio_to_limit?.median))
     };

@@ -137,9 +137,14 @@ pub fn table(rows: &[&Row], repeats_subject: bool, shows_targets: bool) -> Grid 
     grid
 }
 
+/// An engine that has only new files may be slower than it is later.
+pub fn engine_and_age(engine: &str, aged: Option<bool>) -> String {
+    if aged == Some(false) { format!("{engine} (not aged)") } else { engine.to_owned() }
+}
+
 /// The engine name, followed by any mode that differs from the default (disk-first, immediate).
 pub fn engine_and_mode(row: &Row) -> String {
-    let mut words = vec![row.engine.to_owned()];
+    let mut words = vec![engine_and_age(row.engine, row.aged)];
     words.extend(row.strategy.filter(|strategy| *strategy != "disk-first").map(str::to_owned));
     if let Some(flush) = row.flush.as_ref().filter(|flush| flush.policy != "immediate") {
         words.push(flush.policy.to_owned());
@@ -217,6 +222,7 @@ pub(super) mod tests {
         let ratio = Spread { min: 0.911, median: 0.954, max: 1.234 };
         Row {
             engine,
+            aged: None,
             workload: "D",
             operation: "append",
             durability: -1,
