@@ -44,7 +44,8 @@ const THREADS: u64 = 4;
 enum Shape {
     Leader,
     Follower,
-    /// A leader that sends its messages after it has submitted its `Ready`s, and before it waits.
+    /// A leader that sends its messages after it has submitted its `Ready`s, and before it waits. The other
+    /// stores have no thread of their own, so they begin to write only then.
     Sending,
     /// A leader that begins its next pass while another thread waits for the write.
     Async,
@@ -86,7 +87,10 @@ impl Store {
 }
 
 fn workers(log: &impl Log, shape: Shape, groups: u64) -> Result<Vec<Box<dyn Worker>>> {
-    let threads = if shape == Shape::Threads { THREADS.min(groups) } else { 1 };
+    let threads = if shape == Shape::Threads { THREADS } else { 1 };
+    if !groups.is_multiple_of(threads) {
+        return Err(format!("the groups must be a multiple of {threads}").into());
+    }
     let count = groups / threads;
     let mut workers: Vec<Box<dyn Worker>> = Vec::new();
     for thread in 0..threads {

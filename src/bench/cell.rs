@@ -387,6 +387,9 @@ impl Cell {
     }
 }
 
+/// An aged engine has written this much. raft-engine then goes on in a file that it has purged.
+pub(super) const AGEING_BYTES: u64 = 400 << 20;
+
 /// Size of a segment for [`Operation::AfterSegments`].
 pub(super) const SEGMENT_BYTES: u64 = 256 << 10;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::bench::cell::{Cell, Engine};
+use crate::bench::cell::{AGEING_BYTES, Cell, Engine};
 use crate::bench::engines::log_path;
 use crate::bench::job_limits::{io_error, prepare_machine};
 use crate::bench::measure::Outcome;
@@ -117,7 +117,11 @@ pub(super) fn estimate_seconds(cells: &[Cell]) -> f64 {
     // count here.
     let filled_bytes =
         |cell: &Cell| if cell.log_to_open().is_some() { 0 } else { cell.filled_bytes() };
-    let filling_seconds = |cell: &Cell| filled_bytes(cell) as f64 / FILLED_BYTES_PER_SECOND;
+    let ageing_bytes =
+        |cell: &Cell| if cell.engine.is_aged() == Some(true) { AGEING_BYTES } else { 0 };
+    let filling_seconds = |cell: &Cell| {
+        filled_bytes(cell).saturating_add(ageing_bytes(cell)) as f64 / FILLED_BYTES_PER_SECOND
+    };
     // Warming up takes a tenth of the time of the measurement.
     let measuring_seconds = |cell: &Cell| cell.seconds * 1.1;
     let seconds = |cell: &Cell| measuring_seconds(cell) + filling_seconds(cell) + OVERHEAD_SECONDS;

@@ -218,10 +218,11 @@ impl Storage for LogStore {
         let is_last = !context.can_async();
         // Another thread may replace entries during the read, which must not mix the old and the new ones.
         loop {
+            let truncations = self.group.watch().truncations();
             let epoch = self.group.watch().epoch();
             let read = Read { indexes: low..high, bytes_max, epoch, is_last };
             let entries = self.read_entries(&read);
-            if self.group.watch().epoch() == epoch {
+            if self.group.watch().truncations() == truncations {
                 return entries;
             }
         }

@@ -1,5 +1,5 @@
 //! Keeps the entries that were appended, until raft-rs reads them for the state machine. They then need not be
-//! found in the log and decoded. An idle group has applied everything, and so keeps nothing.
+//! found in the log and decoded. A group that has applied everything keeps nothing.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -9,9 +9,6 @@ use protobuf::Message;
 use raft::eraftpb::Entry;
 
 use raftlog_fastlog::MemoryLoan;
-
-/// An entry may be a slice of a larger buffer, whose size is unknown. So their number is limited too.
-const ENTRIES_MAX: usize = 1024;
 
 pub(crate) struct Unapplied(Mutex<Kept>);
 
@@ -39,6 +36,15 @@ pub(crate) struct Read {
 fn memory_bytes<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> u64 {
     let of_entry = |entry: &Entry| 2 * size_of::<Entry>() + entry.data.len() + entry.context.len();
     entries.into_iter().map(of_entry).sum::<usize>() as u64
+}
+
+/// The bytes of an entry may be a slice of a far larger buffer. That matters if it waits behind earlier entries,
+/// as when a quorum is lost.
+fn with_own_bytes(entry: &Entry) -> Entry {
+    let mut copy = entry.clone();
+    copy.data = entry.data.to_vec().into();
+    copy.context = entry.context.to_vec().into();
+    copy
 }
 
 /// How many of `entries` fit into `bytes_max`. raft-rs wants at least one, however large it is.
@@ -96,15 +102,18 @@ impl Unapplied {
         }
         let is_next =
             kept.entries.back().is_none_or(|last| last.index.checked_add(1) == Some(first.index));
-        let has_room = kept.entries.len() + entries.len() <= ENTRIES_MAX;
-        if !is_next || !has_room || !kept.loan.try_grow(memory_bytes(entries)) {
+        if !is_next || !kept.loan.try_grow(memory_bytes(entries)) {
             return;
         }
         if kept.entries.is_empty() {
             kept.entries = entries.to_vec().into();
         } else {
-            kept.entries.extend(entries.iter().cloned());
+            kept.entries.extend(entries.iter().map(with_own_bytes));
         }
+    }
+
+    pub(crate) fn clear(&self) {
+        self.kept().take_all();
     }
 
     /// `None` unless all entries of the `read` are kept.

@@ -57,7 +57,7 @@ impl LogStore {
         }
     }
 
-    /// Calls `submit`, and keeps its `entries` for the state machine if the log accepts them.
+    /// Calls `submit`, and keeps its `entries` for the state machine if they only extend the log.
     #[inline]
     fn keeping(
         &self,
@@ -66,7 +66,9 @@ impl LogStore {
     ) -> Result<Persisting, Error> {
         let epoch = self.group.watch().epoch();
         let persisting = submit()?;
-        if self.has_rows_of_raft_rs {
+        if self.group.watch().epoch() != epoch {
+            self.unapplied.clear();
+        } else if self.has_rows_of_raft_rs {
             self.unapplied.add(entries, epoch);
         }
         Ok(persisting)
@@ -182,7 +184,7 @@ impl LogStore {
         *self.group.early_commit() = None;
         let mut batch = Batch::new();
         let mark = self.add_applied_snapshot(&mut batch, snapshot)?;
-        self.group.submit_held(batch, mark)
+        self.keeping(&[], || self.group.submit_held(batch, mark))
     }
 
     /// Adds `snapshot` and the HardState that follows from it. Returns the stage that the batch must reach.

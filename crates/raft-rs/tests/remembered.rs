@@ -123,24 +123,49 @@ fn with_two_handles_truncations_snapshots_and_failed_writes() {
     }
 }
 
+/// The adapter shares the bytes of the entries that it keeps.
+fn is_kept(entry: &Entry) -> bool {
+    !entry.data.is_unique()
+}
+
+fn group_with_an_entry(groups: &Groups<LogStore>, name: &str) -> LogStore {
+    let store = groups.create(name).unwrap();
+    store.append(&[entry(1, 1, vec![1])]).unwrap();
+    store
+}
+
 #[test]
 fn entries_are_kept_within_the_budget_and_only_until_they_are_applied() {
     const ENTRY_BYTES: usize = 10_000;
     let groups = open(&SimFs::new(Profile::Drop));
-    let mut appended = Vec::new();
-    for group in 0..200 {
-        let store = groups.create(&group.to_string()).unwrap();
-        let entries = [entry(1, 1, vec![1]), entry(2, 1, vec![2; ENTRY_BYTES])];
-        store.append(&entries[..1]).unwrap();
-        store.append(&entries[1..]).unwrap();
-        let [_, large] = entries;
-        appended.push((store, large));
+    let stores = Vec::from_iter((0..100).map(|n| group_with_an_entry(&groups, &n.to_string())));
+    for index in 2..5 {
+        let entries = Vec::from_iter(stores.iter().map(|_| entry(index, 1, vec![2; ENTRY_BYTES])));
+        for (store, entry) in stores.iter().zip(&entries) {
+            store.append(std::slice::from_ref(entry)).unwrap();
+        }
+        let kept_bytes = entries.iter().filter(|entry| is_kept(entry)).count() * ENTRY_BYTES;
+        assert!((BUDGET_BYTES / 5..=BUDGET_BYTES / 4).contains(&kept_bytes), "{kept_bytes}");
+        for (store, entry) in stores.iter().zip(&entries) {
+            let applied = store.entries(index, index + 1, None, GetEntriesContext::empty(false));
+            assert_eq!(applied.unwrap(), std::slice::from_ref(entry));
+            assert!(!is_kept(entry));
+        }
     }
-    let count_kept = || appended.iter().filter(|(_, entry)| !entry.data.is_unique()).count();
-    assert!((1..=BUDGET_BYTES / 4 / ENTRY_BYTES).contains(&count_kept()));
-    for (store, entry) in &appended {
-        let applied = store.entries(1, 3, None, GetEntriesContext::empty(false)).unwrap();
-        assert_eq!(applied[1], *entry);
-    }
-    assert_eq!(count_kept(), 0);
+}
+
+#[test]
+fn a_backlog_shares_no_buffer_and_ends_with_a_snapshot() {
+    let groups = open(&SimFs::new(Profile::Drop));
+    let store = group_with_an_entry(&groups, "a");
+    let entries = [entry(2, 1, vec![2]), entry(3, 1, vec![3])];
+    store.append(&entries[..1]).unwrap();
+    store.append(&entries[1..]).unwrap();
+    assert_eq!(entries.each_ref().map(is_kept), [true, false]);
+
+    let mut snapshot = Snapshot::default();
+    snapshot.mut_metadata().index = 9;
+    snapshot.mut_metadata().term = 2;
+    store.apply_snapshot(&snapshot).unwrap();
+    assert!(!is_kept(&entries[0]));
 }

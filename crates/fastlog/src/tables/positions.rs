@@ -48,6 +48,7 @@ struct Shared {
     watched: Mutex<Option<Watched>>,
     /// Rises by one before the outline changes, and again afterwards.
     epoch: AtomicU64,
+    truncations: AtomicU64,
     first_uncovered: AtomicU64,
     last: AtomicU64,
     newest_term: AtomicU64,
@@ -110,6 +111,12 @@ impl PositionWatch {
         self.0.epoch.load(Ordering::Acquire)
     }
 
+    /// A number that changes only if entries at the end are removed or replaced. Takes no lock.
+    #[inline]
+    pub fn truncations(&self) -> u64 {
+        self.0.truncations.load(Ordering::Acquire)
+    }
+
     /// The first entry, if it comes after the compacted entries, or else after the snapshot. Takes no lock.
     #[inline]
     pub fn first_uncovered(&self) -> Option<NonZeroU64> {
@@ -129,6 +136,9 @@ impl PositionWatch {
         if watched.outline == *outline {
             self.0.last.store(last.unwrap_or_default().0, Ordering::Release);
         } else {
+            if watched.outline.last_truncation != outline.last_truncation {
+                self.0.truncations.fetch_add(1, Ordering::AcqRel);
+            }
             watched.outline = *outline;
             self.begin_epoch(outline, last);
         }

@@ -153,3 +153,17 @@ fn joined_batches_are_read_at_once_and_after_a_restart() {
     let reopened = reopened.expect("opened");
     assert!((4..30).all(|group| read(&reopened, group) == kept_by_reader));
 }
+
+#[test]
+fn a_failed_batch_stays_failed_after_a_later_one_is_durable() {
+    let (fs, log, group) = fresh(&options());
+    let submit = || log.submit(append_batch(group, &[entry(1, 1, 10)])).expect("accepted");
+    let failed = submit();
+    fs.set_faults(FaultPlan::new().at(fs.calls(), Fault::Fails(DiskRefusal::Eio)));
+    assert!(failed.wait().is_err());
+    let repeated = submit();
+    for _ in 0..3 {
+        repeated.wait_for(Ack::Durable).expect("synced");
+    }
+    assert!(failed.wait_for(Ack::Durable).is_err());
+}

@@ -133,8 +133,10 @@ fn a_group_is_watched_from_its_creation_to_its_removal() {
     assert_eq!(terms, [None, Some(Term(2)), Some(Term(2)), None]);
     for (index, is_truncated) in [(4, false), (4, true)] {
         let epoch = watch.epoch();
+        let truncations = watch.truncations();
         log.write(append_batch(group, &[entry(index, 2, 1)])).expect("written");
         assert_eq!(watch.epoch() != epoch, is_truncated);
+        assert_eq!(watch.truncations() != truncations, is_truncated);
     }
 
     let mut batch = Batch::new();

@@ -56,6 +56,9 @@ pub async fn run(options: Options) -> Result<()> {
         Some(dir) => dir,
         None => std::env::current_exe()?.with_file_name(""),
     };
+    if cfg!(debug_assertions) {
+        println!("This is a debug build. Measure with --release.\n");
+    }
     if options.alone {
         return alone::run(&dir, options.rounds.get(), time).await;
     }

@@ -15,9 +15,6 @@ const PEERS: [(&str, [Store; 2]); 4] = [
 ];
 
 pub fn print(rows: &[Row], rounds: usize, time: Duration) {
-    if cfg!(debug_assertions) {
-        println!("This is a debug build. Measure with --release.\n");
-    }
     println!("Client writes a second on three nodes, with values of {VALUE_BYTES} bytes.");
     println!(
         "Median of {rounds} interleaved rounds of {time:?}; each peer at its better setting.\n"

@@ -14,9 +14,7 @@ use crate::model::{Entry, IndexRange, LogIndex, Term};
 /// Approximate total size of the prefilled files.
 const PREFILL_SIZE: ReadableSize = ReadableSize::mb(256);
 
-const FILE_SIZE: ReadableSize = ReadableSize::mb(64);
-/// The files that are filled and purged before the measurement.
-const AGEING_FILES: u64 = 2;
+const AGEING_ENTRIES: u64 = cell::AGEING_BYTES / AGEING_ENTRY_BYTES as u64;
 const AGEING_ENTRY_BYTES: usize = 1 << 20;
 
 pub(super) struct Log {
@@ -47,7 +45,7 @@ impl Log {
         let config = Config {
             dir: setup.dir.to_string_lossy().into_owned(),
             batch_compression_threshold: ReadableSize(0),
-            target_file_size: FILE_SIZE,
+            target_file_size: ReadableSize::mb(64),
             purge_threshold: PREFILL_SIZE,
             enable_log_recycle: true,
             prefill_for_recycle: true,
@@ -83,17 +81,16 @@ impl Log {
 
 /// Fills files from the unused `region`, and lets the engine recycle them.
 fn age(engine: &Engine, region: u64) -> raft_engine::Result<()> {
-    let mut entry = Entry::command(LogIndex(1), Term(1), &vec![1; AGEING_ENTRY_BYTES]);
+    let entries = [encode(&Entry::command(LogIndex(1), Term(1), &vec![1; AGEING_ENTRY_BYTES]))];
     let mut batch = LogBatch::default();
     let is_synced = true;
-    for index in 1..=AGEING_FILES * FILE_SIZE.0 / AGEING_ENTRY_BYTES as u64 + 1 {
-        entry.index = LogIndex(index);
-        batch.add_entries::<IndexAndValue>(region, &[encode(&entry)])?;
+    for _ in 0..AGEING_ENTRIES {
+        batch.add_entries::<IndexAndValue>(region, &entries)?;
+        batch.add_command(region, Command::Clean);
         engine.write(&mut batch, is_synced)?;
+        engine.purge_expired_files()?;
     }
-    batch.add_command(region, Command::Clean);
-    engine.write(&mut batch, is_synced)?;
-    engine.purge_expired_files().map(drop)
+    Ok(())
 }
 
 /// The region id for a group. raft-engine calls groups regions, and TiKV numbers them from 1.

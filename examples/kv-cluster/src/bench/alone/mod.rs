@@ -158,11 +158,17 @@ async fn compare(dir: &Path, load: Load, rounds: usize, time: Duration) -> Resul
         let regions = on_raft_engine::open(&dir.join("raft-engine"), load.groups, commits)?;
         peers.push((Contender::aged(logs).await?, Contender::aged(regions).await?));
     }
-    for _ in 0..rounds {
+    for round in 0..rounds {
         own.take_turn(load, time).await?;
-        for (raft_log, raft_engine) in &mut peers {
-            raft_log.take_turn(load, time).await?;
-            raft_engine.take_turn(load, time).await?;
+        // No peer always runs beside what FastLog has left to its threads.
+        for position in 0..2 * peers.len() {
+            let turn = (round + position) % (2 * peers.len());
+            let (raft_log, raft_engine) = &mut peers[turn / 2];
+            if turn.is_multiple_of(2) {
+                raft_log.take_turn(load, time).await?;
+            } else {
+                raft_engine.take_turn(load, time).await?;
+            }
         }
     }
     let rate = cell(median(own.rates.iter().copied()), 0);
@@ -178,6 +184,7 @@ async fn compare(dir: &Path, load: Load, rounds: usize, time: Duration) -> Resul
 }
 
 pub async fn run(parent: &Path, rounds: usize, time: Duration) -> Result<()> {
+    println!("Each ratio is the median of {rounds} interleaved rounds of {time:?}.\n");
     println!(
         "| Groups | Entries | Bytes | FastLog, entries/s | / raft-log | / raft-engine \
          | / raft-log, commit index deferred | / raft-engine, commit index deferred |"
