@@ -151,6 +151,6 @@ mod tests {
             Err(error) => error.to_string(),
         };
         assert_eq!(message(&[0]), "the bytes end before the value");
-        assert!(message(&[7, 1]).contains("variant index"), "{}", message(&[7, 1]));
+        assert_eq!(message(&[7, 1]), "invalid value: integer `7`, expected `Ok` or `Err`");
     }
 }
