@@ -273,6 +273,18 @@ impl Queue {
         }
     }
 
+    /// Riders that get a flush of their own are synced later, like those whose write somebody has waited for.
+    pub(super) fn release_lone_riders(&mut self) {
+        if !self.rules.is_memory_first || !self.has_only_riders() {
+            return;
+        }
+        for batch in &mut self.batches {
+            batch.rides = false;
+            batch.skips_sync = true;
+        }
+        self.without_sync = std::mem::take(&mut self.riders);
+    }
+
     /// Whether a flush of the queued batches needs no sync, even at level 1.
     pub(super) fn flush_skips_sync(&self) -> bool {
         self.without_sync > 0 && self.without_sync == self.ordinary_batches()

@@ -40,6 +40,25 @@ fn two_writes_a_second_cost_one_sync_each() {
 }
 
 #[test]
+fn a_commit_index_that_nobody_waits_for_is_written_without_a_sync() {
+    let (fs, clock, log, group) = quiet_log();
+    for index in 2..12 {
+        let append = log.submit(append_batch(group, &[entry(index, 1, 10)])).expect("accepted");
+        append.wait_for(Ack::Durable).expect("synced");
+        log.submit_commit_index(group, LogIndex(index)).expect("accepted");
+        for _ in 0..5 {
+            clock.advance(IDLE_AFTER);
+            log.step().expect("stepped");
+            assert_eq!(log.watermarks().written, log.watermarks().accepted);
+        }
+    }
+    assert_eq!(count_syncs(&fs), 10);
+    clock.advance(REST_AFTER);
+    log.step().expect("stepped");
+    assert_eq!(log.watermarks().durable, log.watermarks().accepted);
+}
+
+#[test]
 fn the_sync_point_is_written_when_idle_and_everything_is_synced_at_rest() {
     let (fs, clock, log, group) = quiet_log();
     write_and_pause(&log, &clock, group, Duration::ZERO);

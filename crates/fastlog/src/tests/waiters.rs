@@ -77,7 +77,9 @@ fn a_commit_index_that_nobody_waits_for_is_written_once_the_log_is_idle() {
         assert_eq!(fs.calls(), calls, "{options:?}");
         clock.advance(IDLE_AFTER);
         log.step().expect("stepped");
-        assert_eq!(log.watermarks().at(log.promise().flush_to), kept.op(), "{options:?}");
+        let promise = log.promise();
+        let reached = if promise.is_memory_first() { Ack::Written } else { promise.flush_to };
+        assert_eq!(log.watermarks().at(reached), kept.op(), "{options:?}");
         assert_eq!(commit_of(&log, group), 2);
     }
 }

@@ -67,6 +67,7 @@ impl Core {
         if !self.is_due(&state, Chore::Flush, now) {
             return Ok(());
         }
+        state.queue.release_lone_riders();
         match self.flush(state, Role::Other) {
             Err(error @ Error::Poisoned { .. }) => Err(error),
             // Other errors do not stop the log. The callers of the failed batches get them.
