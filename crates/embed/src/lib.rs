@@ -46,5 +46,3 @@ pub use persisting::Persisting;
 pub use program::Program;
 #[doc(hidden)]
 pub use program::{Grant, Types, Value};
-#[doc(hidden)]
-pub use records::early_commit::EarlyCommit;

@@ -6,7 +6,6 @@
 //! the raftlog tool do not have the program's types.
 
 pub(crate) mod declarations;
-pub(crate) mod early_commit;
 pub(crate) mod guessed_codec;
 pub(crate) mod keys;
 pub(crate) mod lost;
@@ -21,7 +20,6 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use crate::error::Error;
 use crate::persisting::AwaitedWrite;
 use crate::program::Value;
-use crate::records::early_commit::EarlyCommit;
 use crate::records::keys::Key;
 use crate::records::membership_places::MembershipPlaces;
 use crate::records::newest_entries::NewestEntries;
@@ -55,7 +53,6 @@ pub(crate) struct Records {
     /// Whether the group's note is known to have the mark "opaque", or needs none.
     has_opaque_mark: AtomicBool,
     run: Mutex<Run>,
-    early_commit: Mutex<Option<EarlyCommit>>,
     membership_places: Mutex<MembershipPlaces>,
     newest_entries: Mutex<NewestEntries>,
     newest_write: Mutex<Option<Arc<AwaitedWrite>>>,
@@ -88,7 +85,6 @@ impl Records {
             committed: Mutex::new(committed),
             has_opaque_mark: AtomicBool::new(has_opaque_mark),
             run: Mutex::default(),
-            early_commit: Mutex::default(),
             membership_places: Mutex::default(),
             newest_entries: Mutex::default(),
             newest_write: Mutex::default(),
@@ -116,10 +112,6 @@ impl Records {
         self.committed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn early_commit(&self) -> MutexGuard<'_, Option<EarlyCommit>> {
-        self.early_commit.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {
         self.membership_places.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -128,6 +120,7 @@ impl Records {
         self.newest_entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    #[inline]
     pub(crate) fn newest_write(&self) -> MutexGuard<'_, Option<Arc<AwaitedWrite>>> {
         self.newest_write.lock().unwrap_or_else(PoisonError::into_inner)
     }

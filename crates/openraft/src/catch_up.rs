@@ -44,7 +44,7 @@ fn indexes<T: Types>((purged, last): &Ends<T>) -> Range<u64> {
 
 /// The index that follows `id`.
 fn after<T: Types>(id: &Option<T::LogId>) -> u64 {
-    id.as_ref().map_or(0, |id| T::plain(id).index.0.saturating_add(1))
+    id.as_ref().map_or(0, |id| T::index_of(id).0.saturating_add(1))
 }
 
 /// Everything in a log but its entries.

@@ -28,7 +28,7 @@ const BATCH_ENTRIES_MAX: usize = 4096;
 const FIRST_INDEX_LIMIT: u64 = 256;
 
 pub(crate) fn index_of<T: Types>(id: &T::LogId) -> u64 {
-    T::plain(id).index.0
+    T::index_of(id).0
 }
 
 /// The form in which `entry` is compared.

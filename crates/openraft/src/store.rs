@@ -10,7 +10,7 @@ use crate::types::{Types, check_readable, encode, id_value, members_in_json, vot
 use raftlog_embed::{Error, Group, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
-use raftlog_model::{Entry, IndexRange, LogId, LogIndex};
+use raftlog_model::{Entry, IndexRange, LogId, LogIndex, Term};
 use raftlog_store_core::formats::embedded::{PurgedMembership, Record};
 
 /// A read for a follower ends once it has this many bytes.
@@ -77,7 +77,7 @@ fn read_once(
 
 pub(crate) fn encode_entry<T: Types, K: Codec>(entry: &T::Entry) -> Result<Vec<u8>, String> {
     K::encode(entry).map_err(|why| {
-        let index = T::plain(&T::log_id_of(entry)).index;
+        let index = T::index_of(&T::log_id_of(entry));
         format!("cannot encode entry {index} in {}: {why}", K::NAME)
     })
 }
@@ -183,7 +183,7 @@ impl<T: Types, K: Codec> Store<T, K> {
 
     /// Whether the log has the entry `id`, and not another one at its index.
     async fn has_entry(&self, id: &T::LogId) -> Result<bool, Error> {
-        let index = T::plain(id).index;
+        let index = T::index_of(id);
         if self.group.has_new_entry(index, &self.encoded_leader(id)?) {
             return Ok(true);
         }
@@ -268,24 +268,29 @@ impl<T: Types, K: Codec> Store<T, K> {
     ) -> Result<NewRows, Error> {
         let group = &self.group;
         let purged = group.position().compacted;
-        let mut rows = Vec::new();
-        let mut last_id = None;
+        let entries = entries.into_iter();
+        let mut rows = Vec::with_capacity(entries.size_hint().0);
+        let mut previous: Option<(T::LogId, Term)> = None;
         for entry in entries {
             let log_id = T::log_id_of(&entry);
-            let id = T::plain(&log_id);
+            let index = T::index_of(&log_id);
             // A leader may send entries again that a snapshot has replaced here.
-            if purged.is_some_and(|purged| id.index <= purged.index) {
+            if purged.is_some_and(|purged| index <= purged.index) {
                 continue;
             }
+            let term = match &previous {
+                Some((id, term)) if T::leader_of(id) == T::leader_of(&log_id) => *term,
+                _ => T::plain(&log_id).term,
+            };
             let row = encode_entry::<T, K>(&entry).map_err(|why| group.codec_error(&why))?;
-            admit::<T, K>(group, id.index, &row, |found| *found == log_id)?;
-            rows.push((id, row));
-            last_id = Some(log_id);
+            admit::<T, K>(group, index, &row, |found| *found == log_id)?;
+            rows.push((LogId { index, term }, row));
+            previous = Some((log_id, term));
         }
         let mut last = None;
-        if let Some(id) = &last_id {
+        if let Some((id, _)) = &previous {
             let encoded_leader = self.encoded_leader(id)?;
-            last = Some(LastEntry { index: T::plain(id).index, encoded_leader });
+            last = Some(LastEntry { index: T::index_of(id), encoded_leader });
         }
         Ok(NewRows { rows, last })
     }

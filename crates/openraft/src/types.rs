@@ -28,10 +28,11 @@ pub(crate) trait Types: 'static {
     fn is_membership(entry: &Self::Entry) -> bool;
     /// The membership of the entry in JSON, if it changes the members.
     fn members_in_json(entry: &Self::Entry) -> Option<serde_json::Result<String>>;
-    /// The index and the term of a log id.
+    fn index_of(id: &Self::LogId) -> LogIndex;
+    /// The index and the term of a log id. To find the term may cost more than to encode an entry.
     fn plain(id: &Self::LogId) -> LogId;
     /// The id of the leader that has created the entry `id`.
-    fn leader_of(id: &Self::LogId) -> &impl Serialize;
+    fn leader_of(id: &Self::LogId) -> &(impl Serialize + PartialEq);
     fn term_of(vote: &Self::Vote) -> Term;
     /// The node that the vote is for, as [`node_id_text`] writes it.
     fn candidate_of(vote: &Self::Vote) -> Option<String>;

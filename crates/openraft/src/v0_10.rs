@@ -116,11 +116,15 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         entry.get_membership().is_some()
     }
 
+    fn index_of(id: &LogIdOf<C>) -> LogIndex {
+        LogIndex(id.index())
+    }
+
     fn plain(id: &LogIdOf<C>) -> LogId {
         LogId { index: LogIndex(id.index()), term: term_in(id.committed_leader_id()) }
     }
 
-    fn leader_of(id: &LogIdOf<C>) -> &impl serde::Serialize {
+    fn leader_of(id: &LogIdOf<C>) -> &(impl Serialize + PartialEq) {
         id.committed_leader_id()
     }
 

@@ -49,11 +49,15 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         entry.get_membership().is_some()
     }
 
+    fn index_of(id: &Self::LogId) -> LogIndex {
+        LogIndex(id.index)
+    }
+
     fn plain(id: &Self::LogId) -> raftlog_model::LogId {
         raftlog_model::LogId { index: LogIndex(id.index), term: Term(id.leader_id.term) }
     }
 
-    fn leader_of(id: &Self::LogId) -> &impl serde::Serialize {
+    fn leader_of(id: &Self::LogId) -> &(impl serde::Serialize + PartialEq) {
         &id.leader_id
     }
 

@@ -13,12 +13,13 @@ mod write;
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use protobuf::Message;
 use raft::eraftpb::{Entry, HardState, Snapshot};
 
 pub use create::{CreateWithHardState, CreateWithSnapshot};
+use early_commit::EarlyCommit;
 pub use raftlog_embed::{Adapter, Builder, Error, Groups, Persisting};
 use raftlog_embed::{Group, Program};
 #[doc(no_inline)]
@@ -41,8 +42,14 @@ pub struct LogStore {
     group: Group,
     /// A log from redb may have its rows in another form.
     has_rows_of_raft_rs: bool,
-    unapplied: Arc<Unapplied>,
+    remembered: Arc<Remembered>,
     make_snapshot: Option<Arc<MakeSnapshot>>,
+}
+
+/// What all handles of a group share.
+struct Remembered {
+    early_commit: Mutex<Option<EarlyCommit>>,
+    unapplied: Unapplied,
 }
 
 impl LogStore {
@@ -116,8 +123,11 @@ impl fmt::Debug for LogStore {
 impl From<Group> for LogStore {
     fn from(group: Group) -> LogStore {
         let has_rows_of_raft_rs = group.layout().codec() == ValueCodec::Protobuf(Flavor::Eraftpb);
-        let unapplied = group.cache(Unapplied::new);
-        LogStore { group, has_rows_of_raft_rs, unapplied, make_snapshot: None }
+        let remembered = group.cache(|loan| Remembered {
+            early_commit: Mutex::default(),
+            unapplied: Unapplied::new(loan),
+        });
+        LogStore { group, has_rows_of_raft_rs, remembered, make_snapshot: None }
     }
 }
 

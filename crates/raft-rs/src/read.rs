@@ -153,7 +153,7 @@ impl LogStore {
         let Some(range) = IndexRange::new(LogIndex(low), LogIndex(high.saturating_sub(1))) else {
             return Ok(Vec::new());
         };
-        match self.unapplied.read(read) {
+        match self.remembered.unapplied.read(read) {
             Some(entries) => Ok(entries),
             None => self.read_from_log(range, read.bytes_max),
         }

@@ -6,8 +6,8 @@ use protobuf::Message;
 use raft::Ready;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 
+use crate::early_commit::EarlyCommit;
 use crate::{Error, LogStore, Persisting, log_id};
-use raftlog_embed::EarlyCommit;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{AppliedAndSynced, Batch, Refusal};
 use raftlog_model::{IndexRange, LogIndex, SharedBytes, SnapshotNote};
@@ -34,7 +34,7 @@ impl LogStore {
     /// # Errors
     /// If the entries do not continue the log, or the log has failed.
     pub fn submit(&self, ready: &Ready) -> Result<Persisting, Error> {
-        *self.group.early_commit() = None;
+        *self.early_commit() = None;
         let snapshot = Some(ready.snapshot()).filter(|snapshot| !snapshot.is_empty());
         match self.batch_of_parts(snapshot, ready.entries(), ready.hs())? {
             Some((batch, mark)) => {
@@ -67,9 +67,9 @@ impl LogStore {
         let epoch = self.group.watch().epoch();
         let persisting = submit()?;
         if self.group.watch().epoch() != epoch {
-            self.unapplied.clear();
+            self.remembered.unapplied.clear();
         } else if self.has_rows_of_raft_rs {
-            self.unapplied.add(entries, epoch);
+            self.remembered.unapplied.add(entries, epoch);
         }
         Ok(persisting)
     }
@@ -163,7 +163,7 @@ impl LogStore {
     /// If the log has failed.
     pub fn submit_set_hardstate(&self, hard: &HardState) -> Result<Persisting, Error> {
         let stored = self.group.hard_state()?;
-        *self.group.early_commit() = Some(EarlyCommit::Replaced(stored.commit.unwrap_or_default()));
+        *self.early_commit() = Some(EarlyCommit::Replaced(stored.commit.unwrap_or_default()));
         self.submit_part(&[], Some(hard))
     }
 
@@ -181,7 +181,7 @@ impl LogStore {
     /// # Errors
     /// If the log begins after the snapshot, or has failed.
     pub fn submit_apply_snapshot(&self, snapshot: &Snapshot) -> Result<Persisting, Error> {
-        *self.group.early_commit() = None;
+        *self.early_commit() = None;
         let mut batch = Batch::new();
         let mark = self.add_applied_snapshot(&mut batch, snapshot)?;
         self.keeping(&[], || self.group.submit_held(batch, mark))
@@ -229,7 +229,7 @@ impl LogStore {
         if commit <= self.group.hard_state()?.commit {
             return Ok(None);
         }
-        *self.group.early_commit() = None;
+        *self.early_commit() = None;
         let mut batch = Batch::new();
         self.group.set_commit(&mut batch, commit);
         Ok(Some(batch))

@@ -8,7 +8,6 @@ use crate::error::Error;
 use crate::group::Group;
 use crate::persisting::{AwaitedWrite, Persisting};
 use crate::program::Value;
-use crate::records::early_commit::EarlyCommit;
 use crate::records::membership_places::MembershipPlaces;
 use crate::records::resume::ResumeRule;
 use crate::records::{Readability, Records};
@@ -96,11 +95,6 @@ impl Group {
     pub fn has_new_entry(&self, index: LogIndex, leader: &[u8]) -> bool {
         self.records.newest_entries().contains(index, leader)
             && self.bounds().is_some_and(|bounds| bounds.contains(index))
-    }
-
-    #[inline]
-    pub fn early_commit(&self) -> MutexGuard<'_, Option<EarlyCommit>> {
-        self.records.early_commit()
     }
 
     pub(crate) fn membership_places(&self) -> MutexGuard<'_, MembershipPlaces> {

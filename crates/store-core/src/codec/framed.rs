@@ -142,13 +142,13 @@ pub(super) fn head_of_long_note(before_len: usize) -> [u8; 5] {
     [LONG_NOTE, b0, b1, b2, b3]
 }
 
-/// Appends the value from which `entry` was decoded. Fails if the entry's note is truncated, or
+/// The value from which `entry` was decoded, in three parts. Fails if the entry's note is truncated, or
 /// missing because the entry comes from another format.
-pub(super) fn write_value(
-    entry: &EntryRef<'_>,
+#[inline]
+pub(super) fn parts_of_value<'e>(
+    entry: &EntryRef<'e>,
     suffix: Suffix,
-    out: &mut Vec<u8>,
-) -> Result<(), FaultKind> {
+) -> Result<[&'e [u8]; 3], FaultKind> {
     let note = entry.note;
     if note.is_empty() {
         return Err(FaultKind::field(
@@ -157,12 +157,18 @@ pub(super) fn write_value(
             "missing: the entry comes from another format",
         ));
     }
-    let Some(payload) = entry.payload else {
-        out.extend_from_slice(note);
-        return Ok(());
-    };
+    let Some(payload) = entry.payload else { return Ok([note, &[], &[]]) };
     let (before, after) = around_payload(note, suffix).ok_or_else(|| truncated_note(note))?;
-    for part in [before, payload, after] {
+    Ok([before, payload, after])
+}
+
+/// Appends the [parts](parts_of_value) of the value from which `entry` was decoded.
+pub(super) fn write_value(
+    entry: &EntryRef<'_>,
+    suffix: Suffix,
+    out: &mut Vec<u8>,
+) -> Result<(), FaultKind> {
+    for part in parts_of_value(entry, suffix)? {
         out.extend_from_slice(part);
     }
     Ok(())

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::codec::framed::{ParsedEntry, Suffix, write_value};
+use crate::codec::framed::{ParsedEntry, Suffix, parts_of_value, write_value};
 use crate::codec::openraft::{self, Encoding, LeaderIdForm};
 use crate::codec::raft_protobuf::{self, Flavor};
 use crate::codec::{
@@ -357,8 +357,18 @@ impl ValueCodec {
     /// The bytes from which `entry` was decoded, without a look at what they say. `None` if its note
     /// is missing or truncated.
     pub(crate) fn join(self, entry: &Entry) -> Option<Vec<u8>> {
-        let mut row = Vec::with_capacity(entry.extra.note.len() + entry.payload_bytes().len() + 2);
-        write_value(&entry.as_entry_ref(), self.suffix(), &mut row).ok().map(|()| row)
+        Some(parts_of_value(&entry.as_entry_ref(), self.suffix()).ok()?.concat())
+    }
+
+    /// Whether [`ValueCodec::join`] gives `row` again.
+    pub(crate) fn joins_to(self, entry: &Entry, row: &[u8]) -> bool {
+        let Ok([before, payload, after]) = parts_of_value(&entry.as_entry_ref(), self.suffix())
+        else {
+            return false;
+        };
+        let between = row.strip_prefix(before).and_then(|rest| rest.strip_suffix(after));
+        // A payload may be large, and usually is these very bytes.
+        between.is_some_and(|between| std::ptr::eq(between, payload) || between == payload)
     }
 
     /// Builds the note and payload of an entry in which node 1 proposes the command `text`. Tests

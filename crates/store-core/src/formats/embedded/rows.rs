@@ -18,8 +18,7 @@ impl GroupLayout {
     /// it. A row that raftlog cannot take apart becomes the payload as it is.
     pub fn entry(&self, id: LogId, row: Vec<u8>) -> Entry {
         let row = SharedBytes::from(row);
-        let gives_row = |parts: &Entry| self.joined(parts).is_some_and(|again| again == *row);
-        let parts = self.decode(&row, id).filter(gives_row);
+        let parts = self.decode(&row, id).filter(|parts| self.codec().joins_to(parts, &row));
         parts.unwrap_or_else(|| Entry {
             payload: Some(row),
             ..Entry::command(id.index, id.term, &[])
