@@ -32,7 +32,12 @@ impl Watermarks {
 
 /// The few operation numbers that are needed to compute one group's watermarks.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GroupOps(Vec<OpNo>);
+pub(crate) struct GroupOps {
+    older: Vec<OpNo>,
+    /// The two newest, or zeros. They are usually all, and are not behind a pointer.
+    previous: OpNo,
+    last: OpNo,
+}
 
 impl GroupOps {
     /// Adds `op`, the group's newest operation, and forgets the operations that are no longer
@@ -43,37 +48,47 @@ impl GroupOps {
     #[inline]
     pub(crate) fn push(&mut self, op: OpNo, watermarks: &[OpNo]) {
         // In the usual case, the group's previous operation is durable, and makes all older ones needless.
-        let previous = self.last();
-        if watermarks.iter().all(|watermark| previous <= *watermark) {
-            self.0.clear();
-            self.0.extend_from_slice(&[previous, op]);
+        if watermarks.iter().all(|watermark| self.last <= *watermark) {
+            self.older.clear();
+            self.previous = std::mem::replace(&mut self.last, op);
             return;
         }
-        self.0.push(op);
-        // `dedup_by` removes `later` if the closure returns true. To drop `earlier` instead, it is
-        // overwritten with `later` first.
-        self.0.dedup_by(|later, earlier| {
-            let is_needed =
-                watermarks.iter().any(|watermark| (*earlier..*later).contains(watermark));
-            if !is_needed {
-                *earlier = *later;
-            }
-            !is_needed
+        self.edit(|ops| {
+            ops.push(op);
+            // `dedup_by` removes `later` if the closure returns true. To drop `earlier` instead, it is
+            // overwritten with `later` first.
+            ops.dedup_by(|later, earlier| {
+                let is_needed =
+                    watermarks.iter().any(|watermark| (*earlier..*later).contains(watermark));
+                if !is_needed {
+                    *earlier = *later;
+                }
+                !is_needed
+            });
         });
     }
 
+    /// Lets `change` work on the list of all operations.
+    fn edit(&mut self, change: impl FnOnce(&mut Vec<OpNo>)) {
+        self.older.extend([self.previous, self.last]);
+        change(&mut self.older);
+        self.last = self.older.pop().unwrap_or_default();
+        self.previous = self.older.pop().unwrap_or_default();
+    }
+
     pub(crate) fn last(&self) -> OpNo {
-        self.0.last().copied().unwrap_or_default()
+        self.last
     }
 
     /// The last operation of the group at or below `watermark`.
     pub(crate) fn last_at_or_below(&self, watermark: OpNo) -> OpNo {
-        self.0.iter().rev().find(|op| **op <= watermark).copied().unwrap_or_default()
+        let ops = self.older.iter().copied().chain([self.previous, self.last]);
+        ops.rev().find(|op| *op <= watermark).unwrap_or_default()
     }
 
     /// Forgets the operations after `written`, which failed.
     pub(crate) fn remove_after(&mut self, written: OpNo) {
-        self.0.retain(|op| *op <= written);
+        self.edit(|ops| ops.retain(|op| *op <= written));
     }
 
     /// The group's watermarks, given the log's.
@@ -103,7 +118,7 @@ mod tests {
                 _ => {}
             }
         }
-        assert!(ops.0.len() <= 3, "{ops:?}");
+        assert!(ops.older.len() <= 1, "{ops:?}");
         let expected = Watermarks { accepted: OpNo(100), written: OpNo(20), durable: OpNo(10) };
         assert_eq!(ops.watermarks(&log), expected);
         ops.remove_after(OpNo(20));
