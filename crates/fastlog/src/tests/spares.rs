@@ -152,8 +152,29 @@ fn a_spare_can_be_used_before_it_is_fully_preallocated() {
     }
 }
 
+/// Each compaction comes while the spare is being filled. If the purged segment took the place of that
+/// spare, the log would write zeros for every segment, and use none of them.
 #[test]
-fn a_purged_segment_replaces_an_incomplete_spare() {
+fn a_log_whose_compactions_lag_soon_creates_no_more_files() {
+    let (fs, log, group) = fresh(&options());
+    let mut next = 1;
+    for number in 2..10 {
+        if number == 5 {
+            fs.start_trace();
+        }
+        next = fill_to_segment(&fs, &log, group, next, number);
+        log.step().expect("stepped");
+        log.write(compacted(group, next - 1, 1)).expect("compacted");
+        log.purge().expect("purged");
+        finish_due_work(&log);
+    }
+    let creates = Operation::Open(OpenMode::CreateNew);
+    let calls = fs.take_trace();
+    assert_eq!(calls.iter().filter(|call| call.operation == creates).count(), 0);
+}
+
+#[test]
+fn a_purged_segment_is_used_after_an_incomplete_spare() {
     let (fs, log, group) = fresh(&large_segments());
     let mut next = fill_to_with_entries_of(100 << 10, &fs, &log, group, 1, 2);
     while file_names(&fs).len() == 3 {
@@ -163,10 +184,10 @@ fn a_purged_segment_replaces_an_incomplete_spare() {
     }
     log.write(compacted(group, next - 1, 1)).expect("compacted");
     log.purge().expect("purged");
-    assert_eq!(file_names(&fs), ["00000002.seg", "00000003.seg", "anchor.fastlog"]);
+    assert_eq!(file_names(&fs), ["00000002.seg", "00000003.seg", "00000004.seg", "anchor.fastlog"]);
     let first = next;
-    let next = fill_to_with_entries_of(100 << 10, &fs, &log, group, next, 3);
-    assert!(is_recycled(&fs, 3));
+    let next = fill_to_with_entries_of(100 << 10, &fs, &log, group, next, 4);
+    assert_eq!([is_recycled(&fs, 3), is_recycled(&fs, 4)], [false, true]);
     drop(log);
     let log = sim_log(&fs, &options()).expect("opens");
     let expected: Vec<Entry> = (first..next).map(|i| entry(i, 1, 100 << 10)).collect();

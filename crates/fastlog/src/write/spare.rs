@@ -54,13 +54,19 @@ pub(crate) struct Spares {
 struct State {
     /// The number of the next segment that the writer begins.
     next: SegmentNo,
-    /// The finished spares, numbered consecutively from `next`.
+    /// The finished spares, numbered consecutively from `next`, or from the number after the unfinished spare.
     ready: VecDeque<Spare>,
     /// The size up to which the requested spare will be filled with zeros; `None` if no request is
     /// waiting.
     requested: Option<u64>,
     /// The number of this spare is `next`, because a spare is only created when there is no other.
     unfinished: Option<Unfinished>,
+}
+
+impl State {
+    fn count(&self) -> u64 {
+        self.ready.len() as u64 + u64::from(self.unfinished.is_some())
+    }
 }
 
 /// A partly written spare.
@@ -86,7 +92,7 @@ impl Spares {
     /// Requests a spare that is filled with zeros up to `size`.
     pub(super) fn request(&self, size: u64) {
         let mut state = self.state();
-        if state.ready.is_empty() && state.unfinished.is_none() {
+        if state.count() == 0 {
             state.requested = Some(size);
         }
     }
@@ -113,7 +119,9 @@ impl Spares {
         let has_room = self.files.measure_free_bytes().is_none_or(|free| free / 2 > size);
         let is_written = has_room && spare.fill_and_sync(end).is_ok();
         if !is_written {
-            self.remove(state.next);
+            // The later spares have their numbers only because of this one.
+            state.unfinished = Some(Unfinished { spare, size });
+            self.remove_all(&mut state);
             return Ok(());
         }
         if end < size {
@@ -123,7 +131,7 @@ impl Spares {
         // If this sync fails, other new names in the directory may be lost, too. So the log must
         // stop.
         self.files.sync_dir().map_err(|error| syncs.poison(error))?;
-        state.ready.push_back(Spare { name_synced: true, ..spare });
+        state.ready.push_front(Spare { name_synced: true, ..spare });
         Ok(())
     }
 
@@ -146,7 +154,7 @@ impl Spares {
         state.next = number.next();
         state.requested = None;
         let begun = state.unfinished.take().map(|unfinished| unfinished.spare);
-        let prepared = state.ready.pop_front().or(begun);
+        let prepared = begun.or_else(|| state.ready.pop_front());
         if let Some(spare) = prepared.and_then(|spare| self.reopen(spare)) {
             return Ok(spare);
         }
@@ -194,15 +202,13 @@ impl Spares {
     /// this failed. Then the segment either still has its old name or was removed.
     pub(super) fn recycle(&self, purged: SegmentNo, count_max: u64) -> Option<SegmentNo> {
         let mut state = self.state();
-        if state.ready.len() as u64 >= count_max {
+        if state.count() >= count_max {
             return None;
         }
-        let number = SegmentNo(state.next.0.checked_add(state.ready.len() as u64)?);
+        // An unfinished spare is kept. Otherwise a log whose purges come late would begin to fill a file for
+        // each segment, and never use it.
+        let number = SegmentNo(state.next.0.checked_add(state.count())?);
         let filled = self.erase_header(purged)?;
-        // The recycled spare is ready for use, so it replaces any unfinished spare.
-        if state.unfinished.take().is_some() {
-            self.remove(number);
-        }
         if self.files.rename(purged, number).is_err() {
             self.remove(number);
             return None;
@@ -258,10 +264,10 @@ impl Spares {
 
     fn remove_all(&self, state: &mut State) -> bool {
         state.requested = None;
-        let count = state.ready.len() + usize::from(state.unfinished.is_some());
+        let count = state.count();
         state.ready.clear();
         state.unfinished = None;
-        let end = state.next.0.saturating_add(count as u64);
+        let end = state.next.0.saturating_add(count);
         for number in (state.next.0..end).rev() {
             self.remove(SegmentNo(number));
         }
