@@ -54,7 +54,7 @@ impl Cluster {
         self.measure_readers(&format!("{name} in redb"))?;
 
         let mut convert = vec!["migrate", "node1", "--to", "fastlog", "--in-place"];
-        if self.shape.tables > 0 {
+        if self.shape.tables + self.shape.keys > 0 {
             convert.extend(["--other-tables-to", "node1/state.redb"]);
         }
         self.measure_command(&format!("{name} in redb"), &convert)?;
@@ -64,7 +64,12 @@ impl Cluster {
 
         self.measure_embedded(name)?;
         // The log has changed since its import, so this rollback has to derive the records.
-        self.measure_command(&format!("{name} after the adapter"), &["rollback", "adapter"])
+        let mut rollback = vec!["rollback", "adapter"];
+        if self.shape.keys > 0 {
+            // So many keys count as a state machine, and this application has applied nothing to it.
+            rollback.extend(["--allow-loss", "stale-state-machine"]);
+        }
+        self.measure_command(&format!("{name} after the adapter"), &rollback)
     }
 
     fn measure_readers(&mut self, subject: &str) -> Result<()> {
