@@ -1,5 +1,8 @@
 //! [`Counters`]: what a running log has done, for monitoring.
 
+#[cfg(feature = "metrics")]
+pub(crate) mod reporter;
+
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -69,11 +72,19 @@ pub(super) struct SyncMeter {
     clock: Arc<dyn Clock>,
     /// Only the fields about the number and the time of syncs are used.
     counted: Mutex<Counters>,
+    #[cfg(feature = "metrics")]
+    pub(crate) reporter: reporter::Reporter,
 }
 
 impl SyncMeter {
-    pub(super) fn new(clock: Arc<dyn Clock>) -> SyncMeter {
-        SyncMeter { clock, counted: Mutex::default() }
+    #[cfg_attr(not(feature = "metrics"), expect(unused_variables))]
+    pub(super) fn new(clock: Arc<dyn Clock>, dir: &Path) -> SyncMeter {
+        SyncMeter {
+            clock,
+            counted: Mutex::default(),
+            #[cfg(feature = "metrics")]
+            reporter: reporter::Reporter::new(dir),
+        }
     }
 
     /// Runs `sync` and counts it, unless the file system does not support the call.
@@ -93,6 +104,8 @@ impl SyncMeter {
         if synced.is_ok() {
             events::synced(file, took);
         }
+        #[cfg(feature = "metrics")]
+        self.reporter.record_sync(took);
         let mut counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
         counted.syncs += 1;
         counted.sync_time = counted.sync_time.saturating_add(took);

@@ -95,7 +95,7 @@ impl FastLog {
         let options = &options.limited();
         // An absolute path stays valid when the process changes its working directory.
         let dir = &std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
-        let meter = Some(Arc::new(SyncMeter::new(Arc::clone(&clock))));
+        let meter = Some(Arc::new(SyncMeter::new(Arc::clone(&clock), dir)));
         let opener =
             Opener { vfs, clock: clock.as_ref(), dir, options, records, bulk: false, meter };
         let opened = open(opener)?;
@@ -104,6 +104,7 @@ impl FastLog {
         let core = Core::new(opened, clock, options, &mut report);
         events::opened(dir, &settings, &report);
         lock(&core.archive).clone_from(&options.archive);
+        core.report_metrics();
         let core = Arc::new(core);
         let threads = match options.stepping {
             Stepping::Thread => Some(Threads::start(&core, options)?),

@@ -4,6 +4,7 @@
 mod accept;
 mod chores;
 mod flush;
+mod metrics;
 mod presence;
 mod purge;
 mod reads;
@@ -209,6 +210,7 @@ impl Core {
         drop(state.lock.take());
         state.writer = guard.writer.take();
         self.notify(state, Some(&Error::Closed));
+        self.report_metrics();
         // A callback on another thread may be waiting for its turn to purge.
         drop(no_purge);
         self.wait_for_callbacks();

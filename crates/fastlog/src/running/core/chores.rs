@@ -32,8 +32,9 @@ pub(super) fn earlier(one: Option<Duration>, other: Option<Duration>) -> Option<
 impl Core {
     /// Runs the chores that are due, and returns when the next one is.
     pub(crate) fn step(self: &Arc<Self>) -> Result<Option<Duration>, Error> {
-        self.flush_if_due()?;
-        let mut due = self.sync_if_due()?;
+        let synced = self.flush_if_due().and_then(|()| self.sync_if_due());
+        self.report_metrics();
+        let mut due = synced?;
         // If the log has background threads, creating segments and loading frames is left to those
         // threads.
         if self.stepping == Stepping::Caller {
@@ -52,7 +53,11 @@ impl Core {
     fn work(self: &Arc<Self>, chore: Chore) -> Result<(), Error> {
         match chore {
             Chore::Flush => self.flush_if_due(),
-            Chore::Sync => self.sync_if_due().map(drop),
+            Chore::Sync => {
+                let synced = self.sync_if_due();
+                self.report_metrics();
+                synced.map(drop)
+            }
             Chore::Space => self.manage_space(),
             Chore::Load => {
                 self.load_missed_frames();
