@@ -227,7 +227,8 @@ fn only_the_lean_features_leave_out_redb() {
         ("raftlog-openraft", "lean-v0_9,lean-v0_10", 0),
         ("raftlog-openraft", "v0_9", 2),
         ("raftlog-openraft", "v0_10", 2),
-        ("raftlog-raft-rs", "", 2),
+        ("raftlog-raft-rs", "protobuf-codec", 0),
+        ("raftlog-raft-rs", "redb", 2),
     ] {
         let all = packages(adapter, &["--no-default-features", "--features", features]);
         assert_eq!(all.iter().filter(|it| it.starts_with("redb ")).count(), expected, "{features}");

@@ -73,8 +73,8 @@ fn plan<'s>(settings: &'s Settings, source: &Source<'_>, old: &Path) -> Result<P
     }
     if !cfg!(feature = "redb") {
         return Err(Error::Settings(format!(
-            "{}: writing the other tables to a new file needs the redb library. Use the feature \
-             `v0_9` or `v0_10` instead of a `lean-` feature, or use `import_from`",
+            "{}: writing the other tables to a new file needs the redb library. Turn on the \
+             adapter's feature `v0_10` or `v0_9` for openraft, or `redb` for raft-rs, or use `import_from`",
             old.display()
         )));
     }

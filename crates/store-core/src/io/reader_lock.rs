@@ -116,8 +116,8 @@ mod system {
     impl ReaderLock {
         pub(crate) fn take(_: std::fs::File, _: u64, _: u64) -> io::Result<Option<Self>> {
             Err(io::Error::other(
-                "on this system, locking needs the feature `v0_9` or `v0_10` instead of a `lean-` \
-                 feature",
+                "on this system, locking needs the adapter's feature `v0_10` or `v0_9` for \
+                 openraft, or `redb` for raft-rs",
             ))
         }
     }
