@@ -6,8 +6,8 @@ use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut, RangeBounds};
 use std::sync::Arc;
 
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftStateMachine, RaftStorage};
-use openraft::{
+use openraft9::storage::{LogFlushed, LogState, RaftLogStorage, RaftStateMachine, RaftStorage};
+use openraft9::{
     LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Snapshot, SnapshotMeta, StoredMembership,
     Vote,
 };
@@ -15,7 +15,7 @@ use tokio::sync::RwLock;
 
 use crate::v0_9::Outcome;
 
-/// Takes the place of `openraft::storage::Adaptor`, which openraft leaves out as soon as any crate
+/// Takes the place of `openraft9::storage::Adaptor`, which openraft leaves out as soon as any crate
 /// implements a log store.
 #[derive(Debug)]
 pub struct Adaptor<C, S>(Arc<RwLock<S>>, PhantomData<fn() -> C>);

@@ -6,15 +6,13 @@ use std::marker::PhantomData;
 use std::ops::{Range, RangeBounds};
 use std::path::PathBuf;
 
-use openraft10::entry::RaftEntry;
+use openraft::entry::RaftEntry;
 #[allow(unused_imports, reason = "earlier alphas have `get_membership` there")]
-use openraft10::entry::RaftPayload;
-use openraft10::storage::{
-    IOFlushed, LogState, RaftLogStorage, RaftLogStorageExt, RaftStateMachine,
-};
-use openraft10::type_config::alias::{LogIdOf, VoteOf};
-use openraft10::vote::{RaftLeaderId, RaftTerm, RaftVote};
-use openraft10::{OptionalSend, RaftLogReader, RaftTypeConfig};
+use openraft::entry::RaftPayload;
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
+use openraft::type_config::alias::{EntryOf, LogIdOf, VoteOf};
+use openraft::vote::{RaftLeaderId, RaftTerm, RaftVote};
+use openraft::{OptionalSend, RaftLogReader, RaftTypeConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::catch_up::{Calls, Ends};
@@ -81,7 +79,7 @@ impl<F: Callback> OnThisThread for Confirmation<F> {
 }
 
 impl<C: RaftTypeConfig> Types for Release<C> {
-    type Entry = C::Entry;
+    type Entry = EntryOf<C>;
     type Vote = VoteOf<C>;
     type LogId = LogIdOf<C>;
 
@@ -104,15 +102,15 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         returns_value(|vote: &VoteOf<C>| vote.to_owned_vote())
     }
 
-    fn log_id_of(entry: &C::Entry) -> LogIdOf<C> {
+    fn log_id_of(entry: &EntryOf<C>) -> LogIdOf<C> {
         entry.log_id()
     }
 
-    fn members_in_json(entry: &C::Entry) -> Option<serde_json::Result<String>> {
+    fn members_in_json(entry: &EntryOf<C>) -> Option<serde_json::Result<String>> {
         entry.get_membership().map(|members| serde_json::to_string(&members))
     }
 
-    fn is_membership(entry: &C::Entry) -> bool {
+    fn is_membership(entry: &EntryOf<C>) -> bool {
         entry.get_membership().is_some()
     }
 
@@ -150,18 +148,22 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     }
 }
 
-log_store!(Release, openraft10::Config, VoteOf<C>);
+log_store!(Release, openraft::Config, VoteOf<C>);
 switch!(Release, LogIdOf<C>);
 
 impl<C: RaftTypeConfig, K: Codec> RaftLogReader<C> for LogStore<C, K> {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> io::Result<Vec<C::Entry>> {
+    ) -> io::Result<Vec<EntryOf<C>>> {
         self.0.entries(IndexRange::of_bounds(&range), false).await.map_err(io::Error::other)
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<C::Entry>> {
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> io::Result<Vec<EntryOf<C>>> {
         self.0.entries(IndexRange::of_bounds(&(start..end)), true).await.map_err(io::Error::other)
     }
 
@@ -196,7 +198,7 @@ impl<C: RaftTypeConfig, K: Codec> RaftLogStorage<C> for LogStore<C, K> {
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<C>) -> io::Result<()>
     where
-        I: IntoIterator<Item = C::Entry> + OptionalSend,
+        I: IntoIterator<Item = EntryOf<C>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let ticket = self.0.append(entries).await.map_err(io::Error::other)?;
@@ -232,7 +234,7 @@ impl<C: RaftTypeConfig, S: RaftLogStorage<C>> Calls<S> for Release<C> {
         Ok((state.last_purged_log_id, state.last_log_id))
     }
 
-    async fn entries(store: &mut S, range: Range<u64>) -> Result<Vec<C::Entry>, String> {
+    async fn entries(store: &mut S, range: Range<u64>) -> Result<Vec<EntryOf<C>>, String> {
         store.get_log_reader().await.try_get_log_entries(range).await.map_err(text)
     }
 
@@ -244,7 +246,7 @@ impl<C: RaftTypeConfig, S: RaftLogStorage<C>> Calls<S> for Release<C> {
         store.save_committed(Some(committed)).await.map_err(text)
     }
 
-    async fn append(store: &mut S, entries: Vec<C::Entry>) -> Result<(), String> {
+    async fn append(store: &mut S, entries: Vec<EntryOf<C>>) -> Result<(), String> {
         store.blocking_append(entries).await.map_err(text)
     }
 

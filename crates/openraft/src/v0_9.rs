@@ -5,11 +5,11 @@ use std::marker::PhantomData;
 use std::ops::{Range, RangeBounds};
 use std::path::PathBuf;
 
-use openraft::entry::RaftPayload;
-use openraft::storage::{
+use openraft9::entry::RaftPayload;
+use openraft9::storage::{
     LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt, RaftStateMachine,
 };
-use openraft::{
+use openraft9::{
     LogId, OptionalSend, RaftLogId, RaftLogReader, RaftTypeConfig, StorageError, StorageIOError,
     Vote,
 };
@@ -83,7 +83,7 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     }
 }
 
-log_store!(Release, openraft::Config, Vote<C::NodeId>);
+log_store!(Release, openraft9::Config, Vote<C::NodeId>);
 switch!(Release, LogId<C::NodeId>);
 
 pub(crate) type Outcome<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;

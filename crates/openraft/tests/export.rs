@@ -8,13 +8,13 @@ use std::ops::{Range, RangeBounds};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use openraft::storage::{LogFlushed, RaftLogStorage, RaftLogStorageExt};
-use openraft::{
+use openraft9::storage::{LogFlushed, RaftLogStorage, RaftLogStorageExt};
+use openraft9::{
     CommittedLeaderId, Entry, EntryPayload, LogId, LogState, RaftLogReader, StorageError, Vote,
 };
 use raftlog_openraft::{Error, Json, LogStore, Switch};
 
-openraft::declare_raft_types!(Types: D = HashMap<String, u64>, R = ());
+openraft9::declare_raft_types!(Types: D = HashMap<String, u64>, R = ());
 
 type Stored<T> = Result<T, StorageError<u64>>;
 type Log = LogStore<Types, Json>;

@@ -7,8 +7,8 @@ use std::io::Cursor;
 use std::ops::RangeBounds;
 use std::path::Path;
 
-use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{
+use openraft9::storage::{LogFlushed, RaftLogStorage};
+use openraft9::{
     CommittedLeaderId, Entry, EntryPayload, LogId, LogState, RaftLogReader, StorageError, Vote,
 };
 use raftlog_openraft::{Builder, Error, Json, LogStore, Switch};
@@ -24,7 +24,7 @@ struct Request {
     amount: u64,
 }
 
-openraft::declare_raft_types!(Types: D = Request, R = ());
+openraft9::declare_raft_types!(Types: D = Request, R = ());
 
 type Stored<T> = Result<T, StorageError<u64>>;
 

@@ -6,16 +6,16 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures_util::{Stream, TryStreamExt};
-use openraft10::entry::RaftEntry;
-use openraft10::storage::{EntryResponder, RaftStateMachine};
-use openraft10::testing::log::{StoreBuilder, Suite};
-use openraft10::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
-use openraft10::{OptionalSend, RaftSnapshotBuilder, RaftTypeConfig, StorageError};
+use openraft::entry::RaftEntry;
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::testing::log::{StoreBuilder, Suite};
+use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
+use openraft::{OptionalSend, RaftSnapshotBuilder, RaftTypeConfig, StorageError};
 use raftlog_openraft::v0_10::LogStore;
 use raftlog_openraft::{Bincode2, Codec, Json, Postcard};
 
-openraft10::declare_raft_types!(ManyLeaders: R = ());
-openraft10::declare_raft_types!(OneLeader: R = (), LeaderId = openraft10::impls::leader_id_std::LeaderId<u64, u64>);
+openraft::declare_raft_types!(ManyLeaders: R = ());
+openraft::declare_raft_types!(OneLeader: R = (), LeaderId = openraft::impls::leader_id_std::LeaderId<u64, u64>);
 
 type Data = Cursor<Vec<u8>>;
 

@@ -6,9 +6,9 @@ use std::io::Cursor;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use openraft::storage::RaftStateMachine;
-use openraft::testing::{StoreBuilder, Suite};
-use openraft::{
+use openraft9::storage::RaftStateMachine;
+use openraft9::testing::{StoreBuilder, Suite};
+use openraft9::{
     BasicNode, Entry, EntryPayload, LogId, OptionalSend, RaftSnapshotBuilder, Snapshot,
     SnapshotMeta, StorageError, StorageIOError, StoredMembership,
 };
@@ -18,7 +18,7 @@ use raftlog_openraft::{
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-openraft::declare_raft_types!(Types: D = String, R = String);
+openraft9::declare_raft_types!(Types: D = String, R = String);
 
 type Failure = StorageError<u64>;
 

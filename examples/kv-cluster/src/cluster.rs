@@ -30,6 +30,14 @@ impl Process {
     }
 }
 
+/// The socket never listens. It only keeps a free port for a node.
+pub fn reserve_port() -> Result<TcpSocket> {
+    let port = TcpSocket::new_v4()?;
+    port.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    port.set_reuseport(true)?;
+    Ok(port)
+}
+
 /// Dropping it kills the nodes, and then removes their data.
 pub struct Cluster {
     pub nodes: BTreeMap<u64, BasicNode>,
@@ -43,10 +51,7 @@ impl Cluster {
     pub fn new(root: TempDir, count: u64) -> Result<Cluster> {
         let (mut nodes, mut ports) = (BTreeMap::new(), Vec::new());
         for id in 1..=count {
-            let port = TcpSocket::new_v4()?;
-            port.bind((Ipv4Addr::LOCALHOST, 0).into())?;
-            // The socket never listens. It only keeps the port for the node.
-            port.set_reuseport(true)?;
+            let port = reserve_port()?;
             nodes.insert(id, BasicNode::new(port.local_addr()?));
             ports.push(port);
         }

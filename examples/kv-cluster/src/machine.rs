@@ -2,21 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{Cursor, ErrorKind, Write};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Result;
-use openraft::storage::RaftStateMachine;
-use openraft::{BasicNode, EntryPayload, LogIdOptionExt, RaftSnapshotBuilder, Snapshot};
+use futures_util::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
+use openraft::{EntryPayload, RaftSnapshotBuilder};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 use tokio::task::block_in_place;
 
-use crate::types::{Entry, LogId, StorageError, Types, read_failed, write_failed};
+use crate::types::{LogId, Types};
 
-type Membership = openraft::StoredMembership<u64, BasicNode>;
-type SnapshotMeta = openraft::SnapshotMeta<u64, BasicNode>;
+type Membership = StoredMembershipOf<Types>;
+type SnapshotMeta = SnapshotMetaOf<Types>;
+pub type Snapshot = SnapshotOf<Types, State>;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct State {
@@ -26,18 +29,15 @@ pub struct State {
 }
 
 impl State {
-    fn to_snapshot(&self) -> Result<Snapshot<Types>> {
-        let meta = SnapshotMeta {
-            last_log_id: self.applied,
-            last_membership: self.membership.clone(),
-            snapshot_id: self.applied.next_index().to_string(),
-        };
-        Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(postcard::to_vec(self)?)) })
+    pub fn into_snapshot(self) -> Snapshot {
+        let meta =
+            SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() };
+        Snapshot { meta, snapshot: self }
     }
 }
 
 /// Makes the bytes of a snapshot durable.
-type Keep = dyn Fn(&[u8]) -> std::io::Result<()> + Send + Sync;
+type Keep = dyn Fn(&[u8]) -> io::Result<()> + Send + Sync;
 
 /// The default keeps its snapshots in memory only.
 #[derive(Clone, Default)]
@@ -71,21 +71,22 @@ impl Machine {
     }
 
     /// Makes a snapshot durable, since openraft purges the log behind it.
-    async fn save(&self, state: State) -> Result<Snapshot<Types>> {
-        let snapshot = state.to_snapshot()?;
+    async fn save(&self, state: &State) -> io::Result<()> {
         let mut saved = self.saved.lock().await;
         // A snapshot from the leader can overtake one that is being built.
-        if saved.as_ref().is_none_or(|saved| saved.applied < state.applied) {
-            if let Some(keep) = &self.keep {
-                block_in_place(|| keep(snapshot.snapshot.get_ref()))?;
-            }
-            *saved = Some(state);
+        if saved.as_ref().is_some_and(|saved| saved.applied >= state.applied) {
+            return Ok(());
         }
-        Ok(snapshot)
+        if let Some(keep) = &self.keep {
+            let bytes = postcard::to_vec(state).map_err(io::Error::other)?;
+            block_in_place(|| keep(&bytes))?;
+        }
+        *saved = Some(state.clone());
+        Ok(())
     }
 }
 
-fn replace(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("new");
     let mut file = File::create(&temporary)?;
     file.write_all(bytes)?;
@@ -95,26 +96,30 @@ fn replace(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 impl RaftSnapshotBuilder<Types> for Machine {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError> {
+    type SnapshotData = State;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let state = self.state.lock().await.clone();
-        self.save(state).await.map_err(write_failed)
+        self.save(&state).await?;
+        Ok(state.into_snapshot())
     }
 }
 
 impl RaftStateMachine<Types> for Machine {
+    type SnapshotData = State;
     type SnapshotBuilder = Machine;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         let state = self.state.lock().await;
         Ok((state.applied, state.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<()>, StorageError>
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + Send,
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
     {
-        let mut state = self.state.lock().await;
-        let apply = |entry: Entry| {
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let mut state = self.state.lock().await;
             state.applied = Some(entry.log_id);
             match entry.payload {
                 EntryPayload::Blank => {}
@@ -123,31 +128,25 @@ impl RaftStateMachine<Types> for Machine {
                     state.membership = Membership::new(Some(entry.log_id), members);
                 }
             }
-        };
-        Ok(entries.into_iter().map(apply).collect())
+            if let Some(responder) = responder {
+                responder.send(());
+            }
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Machine {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError> {
-        Ok(Box::default())
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        _: &SnapshotMeta,
-        bytes: Box<Cursor<Vec<u8>>>,
-    ) -> Result<(), StorageError> {
-        let state: State = postcard::from_bytes(bytes.get_ref()).map_err(read_failed)?;
-        self.save(state.clone()).await.map_err(write_failed)?;
+    async fn install_snapshot(&mut self, _: &SnapshotMeta, state: State) -> io::Result<()> {
+        self.save(&state).await?;
         *self.installed.lock().await += 1;
         *self.state.lock().await = state;
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError> {
-        self.saved.lock().await.as_ref().map(State::to_snapshot).transpose().map_err(read_failed)
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        Ok(self.saved.lock().await.clone().map(State::into_snapshot))
     }
 }

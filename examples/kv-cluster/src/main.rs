@@ -1,4 +1,4 @@
-//! A key-value cluster on openraft that moves from redb to FastLog and back while it runs.
+//! A key-value cluster on openraft 0.10 that moves from redb to FastLog and back while it runs.
 //!
 //! `node.rs` has the lines that differ between the two stores, and `story.rs` the steps.
 
@@ -13,6 +13,7 @@ mod load;
 mod machine;
 mod network;
 mod node;
+mod prometheus;
 mod raftlog;
 mod redb_log;
 mod server;

@@ -1,18 +1,22 @@
 //! How a Raft group calls its peers.
 
+use std::io;
 use std::time::Duration;
 
-use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable};
-use openraft::network::{Backoff, RPCOption};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse};
-use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse};
-use openraft::{BasicNode, RaftNetwork, RaftNetworkFactory};
+use openraft::BasicNode;
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
+use openraft::raft::{SnapshotResponse, VoteRequest, VoteResponse};
 use serde::de::DeserializeOwned;
+use tokio::time::timeout;
 
-use crate::types::Types;
-use crate::wire::{Connection, Request};
+use crate::machine::{Snapshot, State};
+use crate::types::{Types, Vote};
+use crate::wire::{Connection, Rejection, Request};
 
-type Answer<T, E = RaftError<u64>> = Result<T, RPCError<u64, BasicNode, E>>;
+/// openraft leaves it to the network to give up on a call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct Network {
     pub group: usize,
@@ -21,53 +25,55 @@ pub struct Network {
 impl RaftNetworkFactory<Types> for Network {
     type Network = Peer;
 
-    async fn new_client(&mut self, id: u64, node: &BasicNode) -> Peer {
-        Peer { id, group: self.group, connection: Connection::new(node) }
+    async fn new_client(&mut self, _: u64, node: &BasicNode) -> Peer {
+        Peer { group: self.group, connection: Connection::new(node) }
     }
 }
 
 pub struct Peer {
-    id: u64,
     group: usize,
     connection: Connection,
 }
 
 impl Peer {
-    #[expect(clippy::result_large_err, reason = "openraft's traits return this error")]
-    async fn call<T, E>(&mut self, request: Request) -> Answer<T, E>
-    where
-        T: DeserializeOwned,
-        E: DeserializeOwned + std::error::Error,
-    {
-        match self.connection.call::<Result<T, E>>(self.group, &request).await {
-            Ok(answer) => answer.map_err(|error| RemoteError::new(self.id, error).into()),
-            Err(error) => Err(Unreachable::new(&error).into()),
-        }
+    async fn call<T: DeserializeOwned>(&mut self, request: Request) -> io::Result<T> {
+        let call = self.connection.call::<Result<T, String>>(self.group, &request);
+        timeout(CALL_TIMEOUT, call).await??.map_err(io::Error::other)
     }
 }
 
-impl RaftNetwork<Types> for Peer {
+impl RaftNetworkV2<Types> for Peer {
+    type SnapshotData = State;
+
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Answer<AppendEntriesResponse<u64>> {
-        self.call(Request::Append(request)).await
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let answer = self.call::<Result<_, Rejection>>(Request::Append(request)).await;
+        Ok(answer.map_err(|error| Unreachable::new(&error))?.map_err(Into::into))
     }
 
-    async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Answer<VoteResponse<u64>> {
-        self.call(Request::Vote(request)).await
-    }
-
-    async fn install_snapshot(
+    async fn vote(
         &mut self,
-        request: InstallSnapshotRequest<Types>,
+        request: VoteRequest<Types>,
         _: RPCOption,
-    ) -> Answer<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>> {
-        self.call(Request::Snapshot(request)).await
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        Ok(self.call(Request::Vote(request)).await.map_err(|error| Unreachable::new(&error))?)
     }
 
-    fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(Duration::from_millis(100)))
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: Snapshot,
+        _: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        let request = Request::Snapshot(vote, snapshot.snapshot);
+        Ok(self.call(request).await.map_err(|error| Unreachable::new(&error))?)
+    }
+
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new(std::iter::repeat(Duration::from_millis(100))))
     }
 }

@@ -6,14 +6,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Result, bail};
-use openraft::storage::RaftLogStorage;
+use openraft::async_runtime::WatchReceiver;
+use openraft::storage::{RaftLogReader, RaftLogStorage};
 use openraft::{Config, LogIdOptionExt, SnapshotPolicy};
-use raftlog_openraft::{Builder, LogStore, Postcard, Switch};
+use raftlog_openraft::v0_10::{LogStore, Switch};
+use raftlog_openraft::{Builder, Postcard};
 use redb::Database;
 use tokio::sync::oneshot;
 
 use crate::machine::Machine;
 use crate::network::Network;
+use crate::prometheus;
 use crate::redb_log::RedbLog;
 use crate::server::{self, Group};
 use crate::start::StartRaft;
@@ -35,10 +38,16 @@ pub struct Options {
     id: u64,
     address: SocketAddr,
     dir: PathBuf,
+    /// Serve the metrics of FastLog to Prometheus at this address
+    #[arg(long)]
+    metrics: Option<SocketAddr>,
 }
 
 /// These arms are all that differs between a node on redb and a node on FastLog.
 pub async fn run(options: Options) -> Result<()> {
+    if let Some(address) = options.metrics {
+        prometheus::start(address)?;
+    }
     let old = options.dir.join("log.redb");
     let builder = LogStore::<Types, Postcard>::builder(options.dir.join("log.fastlog"));
     match options.store {
@@ -71,11 +80,9 @@ fn with_redb_names(
 
 async fn run_on(mut log: impl StartRaft + Clone, options: &Options) -> Result<()> {
     let config = Config {
-        // openraft also gives up on an append after this time.
         heartbeat_interval: 300,
         election_timeout_min: 1000,
         election_timeout_max: 2000,
-        install_snapshot_timeout: 10_000,
         // Small numbers, so that a short run purges its log.
         snapshot_policy: SnapshotPolicy::LogsSinceLast(200),
         max_in_snapshot_log_to_keep: 200,
@@ -92,8 +99,8 @@ async fn run_on(mut log: impl StartRaft + Clone, options: &Options) -> Result<()
     let mut metrics = raft.metrics();
     tokio::select! {
         result = server::serve(listener, vec![Group { raft: raft.clone(), machine }]) => result?,
-        _ = metrics.wait_for(|metrics| metrics.running_state.is_err()) => {
-            bail!("Raft stopped: {:?}", raft.metrics().borrow().running_state);
+        _ = metrics.wait_until(|metrics| metrics.running_state.is_err()) => {
+            bail!("Raft stopped: {:?}", raft.metrics().borrow_watched().running_state);
         }
         _ = end_of_input() => {}
     }
@@ -108,8 +115,8 @@ async fn run_on(mut log: impl StartRaft + Clone, options: &Options) -> Result<()
 async fn describe(log: &mut impl RaftLogStorage<Types>) -> Result<String> {
     let state = log.get_log_state().await?;
     let (first, end) = (state.last_purged_log_id.next_index(), state.last_log_id.next_index());
-    // A restarted leader loses the grant of its vote, so that is left out.
-    let vote = log.read_vote().await?.map_or("none".into(), |vote| vote.leader_id.to_string());
+    let vote = log.get_log_reader().await.read_vote().await?;
+    let vote = vote.map_or("none".into(), |vote| vote.leader_id.to_string());
     Ok(format!("entries {first}..{end}, vote {vote}"))
 }
 

@@ -2,18 +2,19 @@
 //!
 //! It knows nothing of raftlog.
 
+use std::io;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use anyhow::Result;
-use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{LogState, RaftLogReader};
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::{LogIdOptionExt, LogState, RaftLogReader};
 use redb::{Database, Durability, ReadableDatabase, ReadableTable};
 use redb::{TableDefinition, WriteTransaction};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::task::block_in_place;
 
-use crate::types::{Entry, LogId, StorageError, Types, Vote, read_failed, write_failed};
+use crate::types::{Entry, LogId, Types, Vote};
 
 #[derive(Clone)]
 pub struct RedbLog {
@@ -35,7 +36,7 @@ impl RedbLog {
         Ok(log)
     }
 
-    /// Saves a sync for each write, and is not safe: see `save_committed`.
+    /// Saves a sync for each write: see `save_committed`.
     #[cfg(feature = "bench")]
     pub fn with_unsynced_commit_index(self) -> RedbLog {
         RedbLog { syncs_committed: false, ..self }
@@ -87,11 +88,15 @@ impl RedbLog {
 }
 
 impl RaftLogReader<Types> for RedbLog {
-    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<Entry>, StorageError>
+    async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<Entry>>
     where
         R: RangeBounds<u64> + Send,
     {
-        self.entries(range).map_err(read_failed)
+        self.entries(range).map_err(io::Error::other)
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        self.get("vote").map_err(io::Error::other)
     }
 }
 
@@ -102,40 +107,37 @@ impl RaftLogStorage<Types> for RedbLog {
         self.clone()
     }
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
-        let last_purged_log_id = self.get("last_purged").map_err(read_failed)?;
-        let last = self.last_entry().map_err(read_failed)?.map(|entry| entry.log_id);
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
+        let last_purged_log_id = self.get("last_purged").map_err(io::Error::other)?;
+        let last = self.last_entry().map_err(io::Error::other)?.map(|entry| entry.log_id);
         Ok(LogState { last_purged_log_id, last_log_id: last.or(last_purged_log_id) })
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         if self.read_vote().await?.is_some_and(|stored| stored > *vote) {
-            return Err(write_failed("a vote must never fall"));
+            return Err(io::Error::other("a vote must never fall"));
         }
-        self.write_synced(|transaction| self.set(transaction, "vote", vote)).map_err(write_failed)
+        self.write_synced(|transaction| self.set(transaction, "vote", vote))
+            .map_err(io::Error::other)
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        self.get("vote").map_err(read_failed)
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let Some(committed) = committed else { return Ok(()) };
         let change = |transaction: &WriteTransaction| self.set(transaction, "committed", committed);
-        // A leader that restarts goes on leading, and answers reads from the commit index that it
-        // finds. If that is an old one, a read misses acknowledged writes.
+        // Without the sync, a restarted node applies fewer entries than it has before, until it hears from a
+        // leader. FastLog prevents that after a kill.
         if self.syncs_committed {
-            self.write_synced(change).map_err(write_failed)
+            self.write_synced(change).map_err(io::Error::other)
         } else {
-            self.write(Durability::None, change).map_err(write_failed)
+            self.write(Durability::None, change).map_err(io::Error::other)
         }
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        self.get("committed").map_err(read_failed)
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        self.get("committed").map_err(io::Error::other)
     }
 
-    async fn append<I>(&mut self, entries: I, done: LogFlushed<Types>) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, done: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + Send,
     {
@@ -146,23 +148,23 @@ impl RaftLogStorage<Types> for RedbLog {
             }
             Ok(())
         })
-        .map_err(write_failed)?;
-        done.log_io_completed(Ok(()));
+        .map_err(io::Error::other)?;
+        done.io_completed(Ok(()));
         Ok(())
     }
 
-    async fn truncate(&mut self, since: LogId) -> Result<(), StorageError> {
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         self.write_synced(|transaction| {
-            Ok(transaction.open_table(self.logs())?.retain_in(since.index.., |_, _| false)?)
+            Ok(transaction.open_table(self.logs())?.retain_in(last.next_index().., |_, _| false)?)
         })
-        .map_err(write_failed)
+        .map_err(io::Error::other)
     }
 
-    async fn purge(&mut self, last: LogId) -> Result<(), StorageError> {
+    async fn purge(&mut self, last: LogId) -> io::Result<()> {
         self.write_synced(|transaction| {
             transaction.open_table(self.logs())?.retain_in(..=last.index, |_, _| false)?;
             self.set(transaction, "last_purged", last)
         })
-        .map_err(write_failed)
+        .map_err(io::Error::other)
     }
 }

@@ -5,13 +5,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use openraft::async_runtime::WatchReceiver;
 use openraft::{BasicNode, ChangeMembers};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::machine::Machine;
 use crate::types::Raft;
-use crate::wire::{Request, Status, Stream};
+use crate::wire::{Rejection, Request, Status, Stream};
 
 pub struct Group {
     pub raft: Raft,
@@ -45,9 +46,15 @@ async fn answer(socket: TcpStream, groups: Arc<[Group]>) -> Result<()> {
         let (group, request): (usize, Request) = stream.receive().await?;
         let Group { raft, machine } = groups.get(group).context("no such group")?;
         match request {
-            Request::Append(request) => stream.send(&raft.append_entries(request).await).await,
-            Request::Vote(request) => stream.send(&raft.vote(request).await).await,
-            Request::Snapshot(request) => stream.send(&raft.install_snapshot(request).await).await,
+            Request::Append(request) => {
+                let answer = with_text(raft.append_entries(request).await);
+                stream.send(&answer.map(|appended| appended.map_err(Rejection::from))).await
+            }
+            Request::Vote(request) => stream.send(&with_text(raft.vote(request).await)).await,
+            Request::Snapshot(vote, state) => {
+                let installed = raft.install_full_snapshot(vote, state.into_snapshot()).await;
+                stream.send(&with_text(installed)).await
+            }
             Request::Initialize(nodes) => stream.send(&done(raft.initialize(nodes).await)).await,
             Request::Join(id, node) => stream.send(&done(join(raft, id, node).await)).await,
             Request::Put(put) => stream.send(&done(raft.client_write(put).await)).await,
@@ -60,8 +67,12 @@ async fn answer(socket: TcpStream, groups: Arc<[Group]>) -> Result<()> {
     }
 }
 
+fn with_text<T>(result: Result<T, impl ToString>) -> Result<T, String> {
+    result.map_err(|error| error.to_string())
+}
+
 fn done<T>(result: Result<T, impl ToString>) -> Result<(), String> {
-    result.map(drop).map_err(|error| error.to_string())
+    with_text(result).map(drop)
 }
 
 async fn join(raft: &Raft, id: u64, node: BasicNode) -> Result<()> {
@@ -71,7 +82,7 @@ async fn join(raft: &Raft, id: u64, node: BasicNode) -> Result<()> {
 }
 
 async fn status(raft: &Raft, machine: &Machine) -> Status {
-    let metrics = raft.metrics().borrow().clone();
+    let metrics = raft.metrics().borrow_watched().clone();
     let applied = machine.state.lock().await.applied;
     Status {
         leads: metrics.state.is_leader(),

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use anyhow::Result;
 use openraft::Config;
 use openraft::storage::RaftLogStorage;
-use raftlog_openraft::{Codec, LogStore};
+use raftlog_openraft::Codec;
+use raftlog_openraft::v0_10::LogStore;
 
 use crate::machine::Machine;
 use crate::network::Network;
@@ -26,8 +27,8 @@ pub trait StartRaft: RaftLogStorage<Types> + Sized {
 
 impl StartRaft for RedbLog {}
 
-/// FastLog needs the node's id, to tell a restarted follower from a restarted leader. With the members,
-/// `raftlog recover` can plan for a log whose membership entries are purged.
+/// With the node's id, `raftlog compare` can tell a learner from a voter. With the members, `raftlog recover` can
+/// plan for a log whose membership entries are purged.
 impl<K: Codec> StartRaft for LogStore<Types, K> {
     async fn start(
         self,

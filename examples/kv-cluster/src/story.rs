@@ -7,8 +7,9 @@ use anyhow::{Context, Result, ensure};
 use tokio::time::timeout;
 
 use crate::client::{Client, PATIENCE};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, reserve_port};
 use crate::load::Load;
+use crate::prometheus;
 use crate::raftlog::Raftlog;
 use crate::wire::Request;
 
@@ -91,12 +92,19 @@ impl Story {
         for member in 1..id {
             self.client.wait(member, |status| status.purged.is_some()).await?;
         }
-        self.cluster.start(id, FASTLOG).await?;
+        let metrics_port = reserve_port()?;
+        let metrics = metrics_port.local_addr()?;
+        self.cluster.start(id, &["node", "--metrics", &metrics.to_string(), "fastlog"]).await?;
         self.client.tell_leader(0, &Request::Join(id, self.cluster.nodes[&id].clone())).await?;
         let status = self.client.wait(id, |status| status.applied.is_some()).await?;
         ensure!(status.snapshots_installed > 0, "node {id} joined without a snapshot");
         println!("   node {id} installed a snapshot, and votes");
-        self.catch_up(id).await
+        self.catch_up(id).await?;
+        let text = prometheus::scrape(metrics).await?;
+        let syncs =
+            text.lines().find(|line| line.starts_with("fastlog_sync_duration_seconds_count"));
+        println!("   its metrics have {}", syncs.context("the metrics have no syncs")?);
+        Ok(())
     }
 
     async fn go_back_to_redb(&mut self, id: u64) -> Result<()> {

@@ -4,22 +4,23 @@ use std::collections::BTreeMap;
 use std::io;
 
 use openraft::BasicNode;
-use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, ConflictHint, VoteRequest};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::types::{Put, Types};
+use crate::machine::State;
+use crate::types::{LogId, Put, Types, Vote};
 
 const LARGEST_MESSAGE: u32 = 64 << 20;
 
 /// Travels with the number of its Raft group. The story has only group 0.
 #[derive(Serialize, Deserialize)]
 pub enum Request {
-    // From peers. The answer is openraft's own result.
+    // From peers. The answer is openraft's own, or an error as text.
     Append(AppendEntriesRequest<Types>),
-    Vote(VoteRequest<u64>),
-    Snapshot(InstallSnapshotRequest<Types>),
+    Vote(VoteRequest<Types>),
+    Snapshot(Vote, State),
     // From clients. The answer is a `Result<(), String>`.
     Initialize(BTreeMap<u64, BasicNode>),
     Join(u64, BasicNode),
@@ -28,6 +29,35 @@ pub enum Request {
     Status,
     /// The answer is the node's whole map.
     Values,
+}
+
+/// openraft's `AppendError`, which has no encoding of its own.
+#[derive(Serialize, Deserialize)]
+pub enum Rejection {
+    Conflict { log_id: LogId, hint: Option<Vec<LogId>> },
+    HigherVote(Vote),
+}
+
+impl From<AppendError<Types>> for Rejection {
+    fn from(error: AppendError<Types>) -> Rejection {
+        match error {
+            AppendError::Conflict { log_id, hint } => {
+                Rejection::Conflict { log_id, hint: hint.map(|hint| hint.log_ids) }
+            }
+            AppendError::HigherVote(vote) => Rejection::HigherVote(vote),
+        }
+    }
+}
+
+impl From<Rejection> for AppendError<Types> {
+    fn from(rejection: Rejection) -> AppendError<Types> {
+        match rejection {
+            Rejection::Conflict { log_id, hint } => {
+                AppendError::Conflict { log_id, hint: hint.map(ConflictHint::new) }
+            }
+            Rejection::HigherVote(vote) => AppendError::HigherVote(vote),
+        }
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -90,10 +90,7 @@ fn those_of_a_snapshot_are_kept_whether_the_purge_comes_first_or_last() {
 }
 
 #[test]
-fn the_example_of_the_manual_runs() {
-    let page = include_str!("../../../docs/embedding.md");
-    assert!(page.contains(&format!("```rust\n{}```\n", include_str!("openraft_shards.rs"))));
-
+fn replicas_start_on_the_groups_of_one_log() {
     let case = Case::empty();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     let has_applied = machine(1, 5);

@@ -1,3 +1,5 @@
+//! The manual's example for many groups, on openraft 0.9.
+
 use std::io::Cursor;
 use std::sync::Arc;
 

@@ -8,9 +8,9 @@ use std::path::PathBuf;
 use openraft::storage::RaftLogStorage;
 use openraft::{OptionalSend, RaftTypeConfig};
 use raftlog_openraft::Json;
-#[cfg(feature = "v0_10")]
+#[cfg(not(feature = "v0_9"))]
 use raftlog_openraft::v0_10::{LogStore, Switch};
-#[cfg(not(feature = "v0_10"))]
+#[cfg(feature = "v0_9")]
 use raftlog_openraft::{LogStore, Switch};
 
 /// The result can move to another thread, unless openraft is single-threaded.
@@ -25,7 +25,7 @@ pub fn there_and_back<C: RaftTypeConfig, S: RaftLogStorage<C>>(
     }
 }
 
-#[cfg(not(feature = "v0_10"))]
+#[cfg(feature = "v0_9")]
 #[allow(deprecated)]
 pub async fn start<C: RaftTypeConfig>(
     id: C::NodeId,
@@ -37,10 +37,9 @@ pub async fn start<C: RaftTypeConfig>(
     Ok(log.start_raft(openraft::Raft::new, id, Default::default(), network, machine).await?)
 }
 
-#[cfg(feature = "v0_10")]
+#[cfg(not(feature = "v0_9"))]
 pub async fn start<C: RaftTypeConfig>(
     id: C::NodeId,
-
 ) -> Result<impl RaftLogStorage<C>, Box<dyn Error>> {
     let log = LogStore::<C, Json>::builder("log.fastlog").open().await?;
     // This is all that `Raft::new` asks of a log. Its other bounds differ from alpha to alpha.

@@ -62,11 +62,11 @@ macro_rules! cases {
             use super::*;
             use releases::{Command, Peer};
 
-            openraft::declare_raft_types!(pub Old: D = Command, R = (), NodeId = $copy, Node = Peer, SnapshotData = std::io::Cursor<Vec<u8>>);
-            openraft10::declare_raft_types!(pub Many: D = Command, R = (), NodeId = $id, Node = Peer);
-            openraft10::declare_raft_types!(
+            openraft9::declare_raft_types!(pub Old: D = Command, R = (), NodeId = $copy, Node = Peer, SnapshotData = std::io::Cursor<Vec<u8>>);
+            openraft::declare_raft_types!(pub Many: D = Command, R = (), NodeId = $id, Node = Peer);
+            openraft::declare_raft_types!(
                 pub One: D = Command, R = (), NodeId = $id, Node = Peer,
-                LeaderId = openraft10::impls::leader_id_std::LeaderId<u64, $id>
+                LeaderId = openraft::impls::leader_id_std::LeaderId<u64, $id>
             );
             type OldRelease<K> = releases::v0_9::Program<Old, K>;
             type ManyLeaders<K> = releases::v0_10::Program<Many, K>;

@@ -31,10 +31,10 @@ impl std::fmt::Display for Command {
     }
 }
 
-openraft::declare_raft_types!(Wide: D = Command, R = (), NodeId = u128, Node = Peer, SnapshotData = std::io::Cursor<Vec<u8>>);
-openraft10::declare_raft_types!(
+openraft9::declare_raft_types!(Wide: D = Command, R = (), NodeId = u128, Node = Peer, SnapshotData = std::io::Cursor<Vec<u8>>);
+openraft::declare_raft_types!(
     Named: D = Command, R = (), NodeId = String, Node = Peer,
-    LeaderId = openraft10::impls::leader_id_std::LeaderId<u64, String>
+    LeaderId = openraft::impls::leader_id_std::LeaderId<u64, String>
 );
 
 /// Unpacks the log `name`, and returns what its rollback holds before any program has opened it.
@@ -55,7 +55,7 @@ fn unpacked(dir: &Path, name: &str) -> Contents {
 
 #[test]
 fn a_vote_for_a_named_node_is_given_back() {
-    use openraft10::RaftLogReader;
+    use openraft::RaftLogReader;
     let dir = tempfile::tempdir().unwrap();
     let back = unpacked(dir.path(), "std-string");
     let path = dir.path().join("std-string/log.fastlog");
@@ -63,7 +63,7 @@ fn a_vote_for_a_named_node_is_given_back() {
         block_on(raftlog_openraft::v0_10::LogStore::<Named, Postcard>::open(path)).unwrap();
     let vote = block_on(log.read_vote()).unwrap().unwrap();
     // The program was killed, but this release of openraft holds an election in any case.
-    assert_eq!(vote, openraft10::Vote::new_committed(3, "node-1".to_owned()));
+    assert_eq!(vote, openraft::Vote::new_committed(3, "node-1".to_owned()));
     assert_eq!((back.vote, back.rows.len()), (Postcard::encode(&vote).ok(), 21));
 }
 
@@ -73,14 +73,14 @@ fn a_vote_for_a_named_node_is_given_back() {
     ignore = "that run may have the other leader id of openraft 0.9"
 )]
 fn entries_of_a_leader_with_a_wide_id_are_given_back() {
-    use openraft::RaftLogReader;
+    use openraft9::RaftLogReader;
     let dir = tempfile::tempdir().unwrap();
     let back = unpacked(dir.path(), "u128");
     let path = dir.path().join("u128/log.fastlog");
     let mut log = block_on(raftlog_openraft::LogStore::<Wide, Postcard>::open(path)).unwrap();
     let entries = block_on(log.try_get_log_entries(..)).unwrap();
-    let leader = openraft::CommittedLeaderId::new(3, 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef);
-    assert_eq!(entries.last().unwrap().log_id, openraft::LogId::new(leader, 20));
+    let leader = openraft9::CommittedLeaderId::new(3, 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef);
+    assert_eq!(entries.last().unwrap().log_id, openraft9::LogId::new(leader, 20));
     let rows: Vec<_> = entries.iter().map(|entry| Postcard::encode(entry).unwrap()).collect();
     assert_eq!(back.rows.into_values().collect::<Vec<_>>(), rows);
 }

@@ -264,8 +264,8 @@ macro_rules! program {
 }
 
 pub mod v0_9 {
-    use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
-    use openraft::{
+    use openraft9::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
+    use openraft9::{
         CommittedLeaderId, Entry, EntryPayload, Membership, RaftLogId, RaftLogReader,
         RaftTypeConfig, StorageError,
     };
@@ -273,8 +273,8 @@ pub mod v0_9 {
 
     use super::*;
 
-    type LogId<C> = openraft::LogId<<C as RaftTypeConfig>::NodeId>;
-    type Vote<C> = openraft::Vote<<C as RaftTypeConfig>::NodeId>;
+    type LogId<C> = openraft9::LogId<<C as RaftTypeConfig>::NodeId>;
+    type Vote<C> = openraft9::Vote<<C as RaftTypeConfig>::NodeId>;
     type Outcome<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;
 
     const RESUMES: bool = true;
@@ -378,11 +378,11 @@ pub mod v0_9 {
 pub mod v0_10 {
     use std::io;
 
-    use openraft10::entry::RaftEntry;
-    use openraft10::storage::{IOFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
-    use openraft10::type_config::alias::{LogIdOf as LogId, VoteOf as Vote};
-    use openraft10::vote::{RaftLeaderId, RaftVote};
-    use openraft10::{Membership, RaftLogReader, RaftTypeConfig};
+    use openraft::entry::RaftEntry;
+    use openraft::storage::{IOFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
+    use openraft::type_config::alias::{LogIdOf as LogId, VoteOf as Vote};
+    use openraft::vote::{RaftLeaderId, RaftVote};
+    use openraft::{Membership, RaftLogReader, RaftTypeConfig};
     use raftlog_openraft::v0_10::{LogStore, Switch};
 
     use super::*;
@@ -395,7 +395,7 @@ pub mod v0_10 {
         fn sample() -> Self;
     }
 
-    impl<N: Id + openraft10::NodeId> Members for Membership<N, Peer> {
+    impl<N: Id + openraft::NodeId> Members for Membership<N, Peer> {
         fn sample() -> Self {
             Membership::new(members().0, members::<N>().1).unwrap()
         }

@@ -1,10 +1,9 @@
 //! Client writes a second on three nodes, for FastLog, redb and the crate raft-log. A store in memory is
 //! the limit.
 //!
-//! Every store syncs each append and vote before it acknowledges them. They differ in the commit
-//! index, which a restarted leader needs for its reads. FastLog and "redb" are safe there; redb
-//! pays with a second sync. "redb, commit index unsynced" and raft-log are not: after a kill, a
-//! linearizable read can miss an acknowledged write.
+//! Every store syncs each append and vote before it acknowledges them. They differ in the commit index, up to
+//! which a restarted node applies its log. After a kill, FastLog and "redb" still have it; redb pays with a
+//! second sync. "redb, commit index unsynced" and raft-log may have an older one.
 //!
 //! Where a peer has a choice, both settings run, and the better one counts.
 //!
@@ -29,7 +28,7 @@ use stores::Store;
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// Measure stores for openraft 0.10 without a cluster: append, commit, read for the state machine, and purge
+    /// Measure the stores without a cluster: append, commit, read for the state machine, and purge
     #[arg(long)]
     alone: bool,
     /// How often each store runs in each row

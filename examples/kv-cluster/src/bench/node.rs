@@ -46,7 +46,6 @@ impl Workload for Node {
             heartbeat_interval: 2000,
             election_timeout_min: 20_000,
             election_timeout_max: 30_000,
-            install_snapshot_timeout: 10_000,
             ..Config::default()
         };
         let config = Arc::new(config.validate()?);

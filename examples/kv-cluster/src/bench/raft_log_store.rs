@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use openraft::storage::{LogFlushed, RaftLogStorage};
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::type_config::alias::EntryPayloadOf;
 use openraft::{EntryPayload, LogIdOptionExt, LogState, RaftLogReader};
 use raft_log::api::raft_log_writer::RaftLogWriter;
 use raft_log::codeq::{Decode, Encode};
@@ -16,7 +17,7 @@ use raft_log::{Config, RaftLog};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::{RwLock, oneshot};
 
-use crate::types::{Entry, LogId, StorageError, Types, Vote, read_failed, write_failed};
+use crate::types::{Entry, LogId, Types, Vote};
 
 /// A value in postcard, like those of the other stores.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,14 +36,14 @@ impl<T: DeserializeOwned> Decode for Coded<T> {
 }
 
 enum Waiter {
-    Append(LogFlushed<Types>),
+    Append(IOFlushed<Types>),
     Vote(oneshot::Sender<io::Result<()>>),
 }
 
 impl raft_log::Callback for Waiter {
     fn send(self, result: io::Result<()>) {
         match self {
-            Waiter::Append(done) => done.log_io_completed(result),
+            Waiter::Append(done) => done.io_completed(result),
             Waiter::Vote(done) => _ = done.send(result),
         }
     }
@@ -53,7 +54,7 @@ struct Records;
 
 impl raft_log::Types for Records {
     type LogId = Coded<LogId>;
-    type LogPayload = Coded<EntryPayload<Types>>;
+    type LogPayload = Coded<EntryPayloadOf<Types>>;
     type Vote = Coded<Vote>;
     type Callback = Waiter;
     type UserData = ();
@@ -83,7 +84,7 @@ impl RaftLogStore {
 }
 
 impl RaftLogReader<Types> for RaftLogStore {
-    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<Entry>, StorageError>
+    async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<Entry>>
     where
         R: RangeBounds<u64> + Send,
     {
@@ -100,7 +101,11 @@ impl RaftLogReader<Types> for RaftLogStore {
         let entry = |(Coded(log_id), Coded(payload))| Entry { log_id, payload };
         let log = self.0.read().await;
         let entries: io::Result<_> = log.read(first, end).map(|row| row.map(entry)).collect();
-        entries.map_err(read_failed)
+        entries.map_err(io::Error::other)
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        Ok(self.0.read().await.log_state().vote().map(|vote| vote.0))
     }
 }
 
@@ -111,7 +116,7 @@ impl RaftLogStorage<Types> for RaftLogStore {
         self.clone()
     }
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         let log = self.0.read().await;
         Ok(LogState {
             last_purged_log_id: log.log_state().purged().map(|id| id.0),
@@ -119,48 +124,44 @@ impl RaftLogStorage<Types> for RaftLogStore {
         })
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let (done, synced) = oneshot::channel();
         let mut log = self.0.write().await;
-        log.save_vote(Coded(*vote)).map_err(write_failed)?;
-        log.flush(true, Some(Waiter::Vote(done))).map_err(write_failed)?;
+        log.save_vote(Coded(*vote)).map_err(io::Error::other)?;
+        log.flush(true, Some(Waiter::Vote(done))).map_err(io::Error::other)?;
         drop(log);
-        synced.await.map_err(write_failed)?.map_err(write_failed)
+        synced.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        Ok(self.0.read().await.log_state().vote().map(|vote| vote.0))
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let Some(committed) = committed else { return Ok(()) };
-        self.0.write().await.commit(Coded(committed)).map(drop).map_err(write_failed)
+        self.0.write().await.commit(Coded(committed)).map(drop).map_err(io::Error::other)
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         Ok(self.0.read().await.log_state().committed().map(|id| id.0))
     }
 
-    async fn append<I>(&mut self, entries: I, done: LogFlushed<Types>) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, done: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + Send,
     {
         let mut log = self.0.write().await;
         let rows = entries.into_iter().map(|entry| (Coded(entry.log_id), Coded(entry.payload)));
-        log.append(rows).map_err(write_failed)?;
-        log.flush(true, Some(Waiter::Append(done))).map_err(write_failed)
+        log.append(rows).map_err(io::Error::other)?;
+        log.flush(true, Some(Waiter::Append(done))).map_err(io::Error::other)
     }
 
-    async fn truncate(&mut self, since: LogId) -> Result<(), StorageError> {
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         let mut log = self.0.write().await;
-        if since.index < log.log_state().last().map(|id| id.0).next_index() {
-            log.truncate(since.index).map_err(write_failed)?;
+        if last.next_index() < log.log_state().last().map(|id| id.0).next_index() {
+            log.truncate(last.next_index()).map_err(io::Error::other)?;
         }
         Ok(())
     }
 
-    async fn purge(&mut self, last: LogId) -> Result<(), StorageError> {
+    async fn purge(&mut self, last: LogId) -> io::Result<()> {
         // The next append syncs this, and then raft-log deletes the files.
-        self.0.write().await.purge(Coded(last)).map(drop).map_err(write_failed)
+        self.0.write().await.purge(Coded(last)).map(drop).map_err(io::Error::other)
     }
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use raftlog_openraft::{LogStore, Postcard};
+use raftlog_openraft::Postcard;
+use raftlog_openraft::v0_10::LogStore;
 use redb::Database;
 
 use super::memory_store::MemoryStore;
@@ -101,7 +102,7 @@ impl Store {
                 workload.run(names.map(open).collect::<Result<_>>()?, || None).await
             }
             Store::RaftLog | Store::RaftLogNoWait => {
-                // By default it waits 1 ms for more writes. openraft 0.9 sends none before the sync.
+                // By default it waits 1 ms for more writes.
                 let wait = (self == Store::RaftLogNoWait).then_some(Duration::ZERO);
                 let open = |name| RaftLogStore::open(&dir.join(name), wait);
                 workload.run(names.map(open).collect::<Result<_>>()?, || None).await

@@ -24,8 +24,8 @@ mod record;
 mod round;
 mod snapshot_file;
 mod v0_10;
-mod v0_10_machine;
 mod v0_9;
+mod v0_9_machine;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,7 +59,7 @@ pub struct Options {
     #[arg(long, default_value_t = 14, value_parser = clap::value_parser!(u16).range(2..))]
     rounds: u16,
     /// The openraft that the nodes run
-    #[arg(long, default_value = "0.9")]
+    #[arg(long, default_value = "0.10")]
     release_line: ReleaseLine,
 }
 

@@ -1,27 +1,28 @@
-//! A node on openraft 0.10.
+//! A node on openraft 0.10, with the types and the state machine of the story.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::Result;
-use openraft10::async_runtime::WatchReceiver;
-use openraft10::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
-use openraft10::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
-use openraft10::raft::{AppendEntriesRequest, AppendResult};
-use openraft10::raft::{SnapshotResponse, VoteRequest, VoteResponse};
-use openraft10::type_config::alias::{SnapshotOf, VoteOf};
-use openraft10::{Config, EmptyNode, EntryPayload, Raft, ReadPolicy, SnapshotPolicy};
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
+use openraft::raft::{SnapshotResponse, VoteRequest, VoteResponse};
+use openraft::{BasicNode, Config, EntryPayload, ReadPolicy, SnapshotPolicy};
 use raftlog_openraft::Postcard;
 use raftlog_openraft::v0_10::LogStore;
 use raftlog_vfs::sim::SimFs;
 
 use super::network::{Link, Peer, RETRY, Traffic};
 use super::node::{self, Node};
-use super::v0_10_machine::{Machine, Put, State, Types};
+use super::snapshot_file;
+use crate::machine::{Machine, Snapshot, State};
+use crate::types::{Put, Raft, Types, Vote};
 
 #[derive(Clone)]
 pub struct Member {
-    raft: Raft<Types, Machine>,
+    raft: Raft,
     machine: Machine,
 }
 
@@ -38,7 +39,9 @@ impl Node for Member {
         let (fs, clock) = node::disk_and_clock(disk.clone());
         let builder = LogStore::<Types, Postcard>::builder(node::LOG).on(fs, clock);
         let log = builder.options(node::small_segments).open().await?;
-        let machine = Machine::open(disk)?;
+        let saved = snapshot_file::load(&disk)?;
+        let machine =
+            Machine::restore(saved, Arc::new(move |bytes| snapshot_file::save(&disk, bytes)))?;
         let config = Arc::new(config.validate()?);
         log.record_members(&mut machine.clone()).await?;
         let raft = log.start_raft(Raft::new, id, config, link, machine.clone()).await?;
@@ -46,7 +49,10 @@ impl Node for Member {
     }
 
     async fn initialize(&self) -> Result<()> {
-        Ok(self.raft.initialize(BTreeSet::from(node::IDS)).await?)
+        Ok(self
+            .raft
+            .initialize(BTreeMap::from(node::IDS.map(|id| (id, BasicNode::default()))))
+            .await?)
     }
 
     fn leads(&self) -> bool {
@@ -77,13 +83,14 @@ impl Node for Member {
     }
 
     async fn write(&self, key: usize, value: u64) -> Result<()> {
-        self.raft.client_write(Put { key, value }).await?;
+        self.raft.client_write(Put { key: key.to_string(), value: value.to_string() }).await?;
         Ok(())
     }
 
     async fn read(&self, key: usize) -> Result<u64> {
         self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await?;
-        Ok(self.machine.value(key).await)
+        let state = self.machine.state.lock().await;
+        Ok(state.values.get(&key.to_string()).map_or(Ok(0), |value| value.parse())?)
     }
 
     async fn check_health(&self) -> Result<()> {
@@ -98,7 +105,7 @@ impl Node for Member {
 impl RaftNetworkFactory<Types> for Link<Member> {
     type Network = Peer<Member>;
 
-    async fn new_client(&mut self, id: u64, _: &EmptyNode) -> Peer<Member> {
+    async fn new_client(&mut self, id: u64, _: &BasicNode) -> Peer<Member> {
         Peer { link: self.clone(), id }
     }
 }
@@ -132,8 +139,8 @@ impl RaftNetworkV2<Types> for Peer<Member> {
 
     async fn full_snapshot(
         &mut self,
-        vote: VoteOf<Types>,
-        snapshot: SnapshotOf<Types, State>,
+        vote: Vote,
+        snapshot: Snapshot,
         _: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {

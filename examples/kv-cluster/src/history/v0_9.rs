@@ -1,23 +1,23 @@
-//! A node on openraft 0.9, with the types and the state machine of the story.
+//! A node on openraft 0.9.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Result;
-use openraft::error::{InstallSnapshotError, RPCError, RaftError, Unreachable};
-use openraft::network::{Backoff, RPCOption};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse};
-use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse};
-use openraft::{BasicNode, Config, EntryPayload, RaftNetwork, RaftNetworkFactory, SnapshotPolicy};
+use openraft9::error::{InstallSnapshotError, RPCError, RaftError, Unreachable};
+use openraft9::network::{Backoff, RPCOption};
+use openraft9::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse};
+use openraft9::raft::{InstallSnapshotRequest, InstallSnapshotResponse};
+use openraft9::{BasicNode, Config, EntryPayload, RaftNetwork, RaftNetworkFactory, SnapshotPolicy};
 use raftlog_openraft::{LogStore, Postcard};
 use raftlog_vfs::sim::SimFs;
 
 use super::network::{Link, Peer, RETRY, Traffic};
 use super::node::{self, Node};
-use super::snapshot_file;
-use crate::machine::Machine;
-use crate::types::{Put, Raft, Types};
+use super::v0_9_machine::{Machine, Types};
+use crate::types::Put;
 
+type Raft = openraft9::Raft<Types>;
 type Answer<T, E = RaftError<u64>> = Result<T, RPCError<u64, BasicNode, E>>;
 
 #[derive(Clone)]
@@ -39,9 +39,7 @@ impl Node for Member {
         let (fs, clock) = node::disk_and_clock(disk.clone());
         let builder = LogStore::<Types, Postcard>::builder(node::LOG).on(fs, clock);
         let log = builder.options(node::small_segments).open().await?;
-        let saved = snapshot_file::load(&disk)?;
-        let machine =
-            Machine::restore(saved, Arc::new(move |bytes| snapshot_file::save(&disk, bytes)))?;
+        let machine = Machine::open(disk)?;
         let config = Arc::new(config.validate()?);
         let raft = log.start_raft(Raft::new, id, config, link, machine.clone()).await?;
         Ok(Member { raft, machine })
@@ -79,8 +77,7 @@ impl Node for Member {
 
     async fn read(&self, key: usize) -> Result<u64> {
         self.raft.ensure_linearizable().await?;
-        let state = self.machine.state.lock().await;
-        Ok(state.values.get(&key.to_string()).map_or(Ok(0), |value| value.parse())?)
+        Ok(self.machine.value(&key.to_string()).await.map_or(Ok(0), |value| value.parse())?)
     }
 
     async fn check_health(&self) -> Result<()> {

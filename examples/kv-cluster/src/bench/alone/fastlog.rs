@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::Result;
-use openraft10::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
+use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use raftlog_openraft::Postcard;
 use raftlog_openraft::v0_10::LogStore;
 
@@ -17,7 +17,7 @@ pub(super) async fn open(dir: &Path, count: u64) -> Result<Vec<Store>> {
     let mut stores = Vec::new();
     for group in 0..count {
         let mut store = groups.create(&group.to_string()).await?;
-        store.save_vote(&openraft10::Vote::new_committed(1, 1)).await?;
+        store.save_vote(&openraft::Vote::new_committed(1, 1)).await?;
         stores.push(store);
     }
     Ok(stores)

@@ -9,15 +9,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use openraft10::EntryPayload;
-use openraft10::type_config::alias::{EntryOf, LogIdOf};
-use openraft10::vote::RaftLeaderIdExt;
+use openraft::EntryPayload;
+use openraft::type_config::alias::{EntryOf, LogIdOf};
+use openraft::vote::RaftLeaderIdExt;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::report::{cell, median};
 
-openraft10::declare_raft_types!(Types: D = String, R = ());
+openraft::declare_raft_types!(Types: D = String, R = ());
 
 type Entry = EntryOf<Types>;
 type LogId = LogIdOf<Types>;
@@ -67,7 +67,7 @@ trait Calls: Send + 'static {
 }
 
 fn log_id(index: u64) -> LogId {
-    LogId::new(<Types as openraft10::RaftTypeConfig>::LeaderId::new_committed(1, 1), index)
+    LogId::new(<Types as openraft::RaftTypeConfig>::LeaderId::new_committed(1, 1), index)
 }
 
 struct Group<S> {
