@@ -25,6 +25,7 @@ pub mod remedy;
 pub mod rules;
 mod selection;
 mod shared;
+mod sorting;
 mod state;
 
 pub use code::{Code, Severity};
@@ -49,6 +50,8 @@ pub use membership::{Server, Suffrage};
 pub use remedy::Remedy;
 pub use selection::{Selection, SelectionError};
 pub use shared::SharedBytes;
+#[doc(hidden)]
+pub use sorting::SharedSort;
 pub use state::{
     ByteOrder, Candidate, HardState, LogState, SnapshotNote, StableMap, StableValue, Vote,
 };

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::error::Error;
 use crate::files::{Files, failed};
+use raftlog_model::SharedSort;
 use raftlog_store_core::app_files::SQLITE_MAGIC;
 use raftlog_store_core::io::lock::lock_shared;
 use raftlog_store_core::io::shell::with_suffix;
@@ -54,7 +55,7 @@ pub(super) fn paths_in(files: Files<'_>, store: &Path) -> Result<Vec<PathBuf>, E
 /// The paths of the files, first those that a running store locks or writes.
 fn busiest(store: &Path, listing: &Listing) -> impl Iterator<Item = PathBuf> {
     let mut sorted: Vec<_> = listing.iter().collect();
-    sorted.sort_by_cached_key(|(path, found)| {
+    sorted.order_by_key(|(path, found)| {
         let is_lock = path.to_string_lossy().to_lowercase().contains("lock");
         (!is_lock, path.components().count(), Reverse(found.modified_unix_ns))
     });

@@ -22,7 +22,7 @@ const VOTE_KEY: &str = "vote";
 const COMMITTED_KEY: &str = "committed";
 const PURGED_KEY: &str = "last_purged";
 
-trait OldStore: RaftLogStorage<Types> {
+trait OldStore: RaftLogStorage<Types> + Sized {
     fn open(path: PathBuf) -> io::Result<Self>;
     fn record_snapshot(&mut self, last: LogIdOf<Types>) -> io::Result<()>;
 }

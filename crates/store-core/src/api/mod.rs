@@ -6,12 +6,14 @@ mod entries;
 mod error;
 pub mod follow;
 mod format;
+#[cfg(feature = "tool")]
 pub mod not_understood;
 mod opening;
 mod options;
 mod profile;
 mod record;
 mod redb;
+#[cfg(feature = "tool")]
 pub mod release;
 mod store;
 mod view;

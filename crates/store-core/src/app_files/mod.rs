@@ -8,15 +8,21 @@
 //! `own_rows` compares the application's other rows in two versions of a node.
 
 mod earlier;
+#[cfg(feature = "tool")]
 mod old_file;
+#[cfg(feature = "tool")]
 mod old_state;
+#[cfg(feature = "tool")]
 mod own_rows;
 mod pages;
 mod relocation;
 mod state;
+#[cfg(feature = "tool")]
 mod succession;
+#[cfg(feature = "tool")]
 mod votes;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::api::{Format, RedbFormat, RedbSchema, Store, StoreError};
@@ -28,11 +34,14 @@ use crate::formats::redb::{RedbStore, holds_log};
 use crate::io::paths::{absolute, is_same_place, resolved};
 use crate::io::shell::with_suffix;
 use crate::new_store::placeholder::Placeholder;
-use raftlog_model::LogState;
+use raftlog_model::{GroupId, LogState};
 use raftlog_vfs::{Fs, parent_of};
 
+#[cfg(feature = "tool")]
 pub use old_file::{OldFile, StateMachineIn};
+#[cfg(feature = "tool")]
 pub use old_state::{OldState, Resemblance, group_pattern_in, schema_of_source};
+#[cfg(feature = "tool")]
 pub use own_rows::OwnRows;
 pub use pages::check_redb_pages;
 pub use state::{
@@ -40,12 +49,17 @@ pub use state::{
     database_of_journal, is_damaged_redb, is_sqlite, is_sqlite_journal, kind_of_store, lacks_log,
     purged_up_to, states_of, why_outdated,
 };
+#[cfg(feature = "tool")]
 pub use succession::{
     Succession, continues_history, has_gained_entries, has_lost_records, has_moved_on,
     has_own_writes, has_run, has_same_last_entries, is_ahead, is_ahead_in_shared_groups,
     is_earlier_copy, is_source_of, take_newer_vote, was_never_converted,
 };
-pub use votes::{NewerVotes, newer_votes_in};
+#[cfg(feature = "tool")]
+pub use votes::newer_votes_in;
+
+/// The state of each group in a redb file, if it has a newer vote there than in the FastLog.
+pub type NewerVotes = BTreeMap<GroupId, LogState>;
 
 /// The default path of the FastLog that replaces the redb log at `old_log`.
 pub fn usual_fastlog(old_log: &Path) -> PathBuf {

@@ -1,9 +1,9 @@
 //! Reads the votes of an application that has its entries in FastLog, but has continued to vote in redb.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::api::{Store, StoreError};
+use crate::app_files::NewerVotes;
 use crate::app_files::succession::has_newer_vote;
 use crate::app_files::{AppFiles, states_of};
 use crate::formats::embedded::{entry_at, last_index};
@@ -12,9 +12,6 @@ use crate::formats::redb::described::LogLayout;
 use crate::formats::redb::note::RedbNote;
 use raftlog_model::{GroupId, LogState};
 use raftlog_vfs::Fs;
-
-/// The state of each group in a redb file, if it has a newer vote there than in the FastLog.
-pub type NewerVotes = BTreeMap<GroupId, LogState>;
 
 /// The votes in the redb file at `path` that are newer than those in `fastlog`. `layout` is the one that
 /// the user or the application has given. No lock is taken.

@@ -22,6 +22,7 @@ pub(crate) mod raft_protobuf;
 pub mod sofa;
 mod stable;
 mod value;
+#[cfg(feature = "tool")]
 mod wal_log;
 
 pub use append_time::{convert_append_time, time_in_form};
@@ -39,6 +40,7 @@ pub use raft_log_write::{encode, kind_code};
 pub use raft_protobuf::{Flavor, hard_state_of as raft_hard_state, kind_of as raft_kind_of};
 pub use stable::{hard_state, integer_fault, stable_to_store, stable_value};
 pub use value::ValueCodec;
+#[cfg(feature = "tool")]
 pub use wal_log::{
     WAL_OVERHEAD_BYTES, decode_wal, encode_wal, read_wal_leading_fields, usual_wal_head, wal_head,
 };

@@ -14,6 +14,7 @@ pub mod placeholder;
 #[doc(hidden)]
 pub mod privacy;
 mod sink;
+#[cfg(feature = "tool")]
 mod space_estimate;
 #[doc(hidden)]
 pub mod wal_placeholder;
@@ -37,6 +38,7 @@ pub use ownership::{Ownership, missing_owner, sync_attributes};
 pub use raftlog_vfs::CHANGES_FOLDER;
 #[doc(hidden)]
 pub use sink::LogSink;
+#[cfg(feature = "tool")]
 #[doc(hidden)]
 pub use space_estimate::SpaceEstimator;
 

@@ -7,9 +7,11 @@
 //! `restart` holds the vote for a start after a crash, and `rollback` shows a whole
 //! FastLog as the program would hold it in redb.
 
+#[cfg(feature = "tool")]
 mod answers;
 mod confirmed_marks;
 mod converted;
+#[cfg(feature = "tool")]
 mod empty_tables;
 mod forecast;
 mod guesses;
@@ -31,12 +33,14 @@ mod rollback;
 
 #[doc(hidden)]
 pub use crate::formats::redb::note::KeyNote;
+#[cfg(feature = "tool")]
 #[doc(hidden)]
 pub use answers::Answers;
 #[doc(hidden)]
 pub use confirmed_marks::ConfirmedMarks;
 #[doc(hidden)]
 pub use converted::ConvertedLog;
+#[cfg(feature = "tool")]
 #[doc(hidden)]
 pub use empty_tables::adopt_empty_tables;
 #[doc(hidden)]

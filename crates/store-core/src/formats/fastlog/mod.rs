@@ -2,9 +2,12 @@
 //!
 //! A FastLog directory holds segments (the entry files) and an anchor (the settings file).
 
+#[cfg(feature = "tool")]
 mod driver;
 mod read;
+#[cfg(feature = "tool")]
 mod recognise;
+#[cfg(feature = "tool")]
 mod salvage;
 mod write;
 
@@ -16,13 +19,17 @@ use raftlog_fastlog::Error;
 use raftlog_fastlog::format::ENTRY_CONTENT_MAX;
 use raftlog_model::{EntryKind, IoError};
 
+#[cfg(feature = "tool")]
 #[doc(hidden)]
 pub use driver::FastLogDriver;
 pub use raftlog_fastlog::format::ANCHOR_FILE;
 pub use read::FastLogStore;
+#[cfg(feature = "tool")]
 pub(crate) use recognise::is_part;
+#[cfg(feature = "tool")]
 #[doc(hidden)]
 pub use recognise::{durability_of, is_archive};
+#[cfg(feature = "tool")]
 pub(crate) use salvage::FastLogSalvage;
 pub use write::FastLogSink;
 

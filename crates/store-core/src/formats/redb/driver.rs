@@ -1,7 +1,6 @@
 //! The [`Driver`] for Raft logs in redb databases: detection, opening, salvage and writing.
 
 use std::path::Path;
-use std::time::Duration;
 
 use crate::api::{
     Format, Profile, RedbFormat, RedbSchema, SinkOptions, Store, StoreError, StoreFile,
@@ -14,7 +13,7 @@ use crate::formats::redb::described::{
 };
 use crate::formats::redb::format::{HEADER_BYTES, Header, MAGIC};
 use crate::formats::redb::links::RedbLinks;
-use crate::formats::redb::lock::{lock, lock_file};
+use crate::formats::redb::lock::lock_file;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::salvage::open_salvage;
 use crate::formats::redb::{
@@ -25,7 +24,7 @@ use crate::new_store::{LogSink, Target, placeholder};
 use crate::salvage::Salvage;
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{Dialect, GroupId, LogState, Memberships, SharedBytes};
-use raftlog_vfs::{Clock, Fs, Held};
+use raftlog_vfs::Held;
 
 pub struct RedbDriver;
 
@@ -218,28 +217,9 @@ impl Driver for RedbDriver {
     }
 }
 
-/// Locks and opens the log in the file `path`, which must be in a named encoding. No other file is
-/// read.
-///
-/// # Errors
-/// As [`Driver::open`].
-pub fn open_file(
-    fs: &dyn Fs,
-    clock: &dyn Clock,
-    path: &Path,
-    schema: &RedbSchema,
-) -> Result<RedbStore, StoreError> {
-    RedbStore::open_named(fs, path, schema, lock_file(fs, clock, path, Duration::ZERO)?)
-}
-
-/// Like [`open_file`], but the log may also be read by the layout that raftlog finds.
-///
-/// # Errors
-/// As [`Driver::open`].
-#[doc(hidden)]
-pub fn open_any_file(fs: &dyn Fs, clock: &dyn Clock, path: &Path) -> Result<RedbStore, StoreError> {
-    let lock = lock_file(fs, clock, path, Duration::ZERO)?;
-    RedbStore::open(fs, path, &RedbSchema::default(), lock)
+/// Waits until no program is writing to the file at `path`, and keeps writers out.
+fn lock(opening: &Opening<'_>, path: &Path) -> Result<Option<Box<dyn Held>>, StoreError> {
+    lock_file(opening.fs.as_ref(), opening.clock, path, opening.timeout())
 }
 
 /// Whether the store is a directory with a file for each group.

@@ -10,7 +10,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::api::{StoreError, io_error};
-use crate::formats::driver::Opening;
 use crate::io::lock::{lock_shared, wait_for};
 use crate::io::reader_lock::ReaderLock;
 use raftlog_vfs::{Clock, Fs, Held, Holder, Writers};
@@ -30,11 +29,6 @@ impl Held for Locks {}
 
 /// Waits until no program is writing to the file at `path`, and keeps writers out. `None` if the
 /// file system has no locks.
-pub fn lock(opening: &Opening<'_>, path: &Path) -> Result<Option<Box<dyn Held>>, StoreError> {
-    lock_file(opening.fs.as_ref(), opening.clock, path, opening.timeout())
-}
-
-/// Like [`lock`], for a file that need not hold a log.
 pub fn lock_file(
     fs: &dyn Fs,
     clock: &dyn Clock,

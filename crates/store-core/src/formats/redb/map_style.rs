@@ -11,6 +11,7 @@ use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::AssignedTables;
 use crate::formats::redb::words::Words;
+use raftlog_model::SharedSort;
 
 /// An entry has six fields. A map with many more is no struct.
 const FIELDS_MAX: usize = 32;
@@ -64,7 +65,7 @@ impl MapStyle {
     pub fn apply(&self, row: &[u8]) -> Option<Vec<u8>> {
         let mut all = fields(row)?;
         let position = |name: &String| self.0.iter().position(|(own, _)| own == name);
-        all.sort_by_key(|(name, ..)| position(name).unwrap_or(usize::MAX));
+        all.order_by_key(|(name, ..)| position(name).unwrap_or(usize::MAX));
         let mut styled = row.get(..Syntax::Msgpack.node(row)?.1)?.to_vec();
         for (name, stored_name, value) in all {
             styled.extend_from_slice(stored_name);

@@ -15,13 +15,16 @@ pub(in crate::formats) mod agreement;
 mod commit;
 #[doc(hidden)]
 pub mod described;
+#[cfg(feature = "tool")]
 mod directory;
+#[cfg(feature = "tool")]
 mod driver;
 mod entries;
 mod format;
 mod heads;
 pub(crate) mod layout;
 mod length;
+#[cfg(feature = "tool")]
 mod links;
 mod lock;
 mod map_style;
@@ -32,11 +35,13 @@ mod page;
 mod page_reader;
 mod read;
 mod release;
+#[cfg(feature = "tool")]
 mod salvage;
 mod scan;
 mod schema;
 pub mod schemas;
 mod search;
+mod single_file;
 mod stable;
 mod survey;
 mod tables;
@@ -47,10 +52,13 @@ mod write;
 
 pub use crate::api::{Names, RedbFormat, RedbOrigin, RedbSchema};
 pub use crate::new_store::placeholder;
+#[cfg(feature = "tool")]
 pub(crate) use directory::UnrelatedFiles;
+#[cfg(feature = "tool")]
 pub use directory::{RedbDirectory, group_of, name_pattern_of};
+#[cfg(feature = "tool")]
 #[doc(hidden)]
-pub use driver::{RedbDriver, open_any_file, open_file};
+pub use driver::RedbDriver;
 pub(crate) use format::recognise;
 #[doc(hidden)]
 pub use map_style::differ_in_style_only;
@@ -60,10 +68,14 @@ pub(crate) use read::tables_of_log;
 pub use read::{RedbStore, holds_log, uses_one_file_per_group};
 #[doc(hidden)]
 pub use read::{SAVEPOINTS, SignOfNoGroup, possible_logs, savepoints_of_file, tables_of_file};
+#[cfg(feature = "tool")]
 pub(crate) use salvage::RedbDirectorySalvage;
+#[cfg(feature = "tool")]
 pub use salvage::RedbSalvage;
 #[doc(hidden)]
 pub use search::recorded_tables;
+#[doc(hidden)]
+pub use single_file::{open_any_file, open_file};
 pub(crate) use stable::StateRecord;
 #[doc(hidden)]
 pub use stable::{interpret, record_fault};

@@ -9,13 +9,16 @@
 
 mod applied;
 pub(crate) mod derived;
+#[cfg(feature = "tool")]
 mod edits;
 pub(crate) mod ends;
 mod file;
 mod first_keys;
 mod ids;
 mod intact;
+#[cfg(feature = "tool")]
 mod join;
+#[cfg(feature = "tool")]
 mod keep;
 mod kept;
 mod keys;
@@ -30,11 +33,14 @@ mod view;
 
 use std::ops::ControlFlow;
 
+#[cfg(feature = "tool")]
 #[doc(hidden)]
 pub use edits::RecordEdits;
 #[doc(hidden)]
 pub use first_keys::first_keys;
+#[cfg(feature = "tool")]
 pub use join::Join;
+#[cfg(feature = "tool")]
 #[doc(hidden)]
 pub use keep::Keep;
 pub(crate) use keys::RESTART_KEY;

@@ -23,6 +23,7 @@ use crate::api::{
     StoreError, StoreFile, Unread, batches_of, describe_group,
 };
 use crate::formats::redb::described::{self, Hint, RecordedLayout};
+#[cfg(feature = "tool")]
 use crate::formats::redb::directory::UnrelatedFiles;
 use crate::formats::redb::entries::{EntryWalk, HeadWalk};
 use crate::formats::redb::format::{Header, PAGE_BYTES, Slot};
@@ -90,6 +91,7 @@ impl RedbStore {
     }
 
     /// Records the faults and tables of neighbouring files that belong to no group.
+    #[cfg(feature = "tool")]
     pub(crate) fn set_beside(&mut self, beside: UnrelatedFiles) {
         self.faults.extend(beside.faults);
         self.neighbour_tables = beside.tables;

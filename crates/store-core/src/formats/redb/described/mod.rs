@@ -41,7 +41,7 @@ mod for_adapter;
 mod guesses;
 mod key;
 mod layout;
-#[cfg(feature = "layout-text")]
+#[cfg(feature = "tool")]
 pub mod layout_text;
 mod log;
 mod marks;
@@ -56,6 +56,7 @@ mod records;
 mod rival_terms;
 mod rollback;
 mod rows;
+#[cfg(feature = "tool")]
 mod salvage;
 mod write;
 
@@ -70,6 +71,8 @@ pub use layout::{LayoutPart, VALUE_CHARS_MAX, shortened};
 pub use newest_vote::settle_vote;
 pub use recorded::{RecordedLayout, SCHEMA_NAME};
 
+#[cfg(feature = "tool")]
+pub(super) use salvage::DescribedSalvage;
 pub(super) use {
     confirmed::without_recorded_layout,
     field::Name,
@@ -80,7 +83,6 @@ pub(super) use {
     parts::Part,
     reading::Reading,
     rows::visit_rows,
-    salvage::DescribedSalvage,
     write::Writer,
 };
 pub(in crate::formats) use {

@@ -4,6 +4,7 @@ use crate::formats::redb::described::field::{
     Field, Form, Name, Node, Number, Step, Syntax, Value,
 };
 use crate::formats::redb::types::Type;
+use raftlog_model::SharedSort;
 use raftlog_model::bytes::{Field as ProtobufField, fields as protobuf_fields};
 
 /// No program nests its records deeper. The limit keeps a crafted row from filling the stack.
@@ -57,7 +58,7 @@ impl<'b> Part<'b> {
         }
         let mut parts = Part::of_message(row, &fields);
         let mut extents: Vec<_> = fields.iter().filter_map(|field| field.extent(row)).collect();
-        extents.sort_by_key(|extent| extent.start);
+        extents.order_by_key(|extent| extent.start);
         let mut at = 0;
         for extent in extents.into_iter().chain(std::iter::once(row.len()..row.len())) {
             let gap = row.get(at..extent.start).filter(|gap| !gap.is_empty());

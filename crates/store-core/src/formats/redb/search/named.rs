@@ -34,6 +34,7 @@ use crate::formats::redb::schema::{AssignedTables, log_not_found_error};
 use crate::formats::redb::schemas;
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::words::Words;
+use raftlog_model::SharedSort;
 
 /// Runs the codec search alone. A caller that can also use a layout calls [`super::search`].
 ///
@@ -97,7 +98,7 @@ impl<'f> File<'f> {
         }
         // The encoding that fits the most rows wins. A ConfChange has the same bytes in etcd and in
         // raft-rs, and only raft-rs is written in Rust.
-        weak.sort_by_key(|(codec, sample)| {
+        weak.order_by_key(|(codec, sample)| {
             (sample.rows - sample.entries, *codec == ValueCodec::Protobuf(Flavor::Raftpb))
         });
         for (codec, sample) in &weak {

@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 
 use crate::api::Names;
+use raftlog_model::SharedSort;
 
 /// Characters between the parts of a name.
 const SEPARATORS: [char; 3] = ['-', '.', '/'];
@@ -50,7 +51,7 @@ pub(super) fn possible_groups(name: &str) -> Vec<(&str, &str, &str)> {
         }
     }
     groups.retain(|(_, group, _)| *group != name);
-    groups.sort_by_key(|(_, group, _)| std::cmp::Reverse(group.len()));
+    groups.order_by_key(|(_, group, _)| std::cmp::Reverse(group.len()));
     groups
 }
 

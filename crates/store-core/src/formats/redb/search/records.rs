@@ -24,7 +24,7 @@ use crate::formats::redb::stable::{StateRecord, read_table};
 use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
 use crate::formats::redb::unread::looks_like_vote;
 use crate::formats::redb::words::Words;
-use raftlog_model::{Code, GroupId, Term};
+use raftlog_model::{Code, GroupId, SharedSort, Term};
 
 /// Maximum number of record tables without a common name pattern. No program has this many. Each
 /// new table is compared with all earlier ones, so without a limit the time would be quadratic.
@@ -256,7 +256,7 @@ impl<'f> File<'f> {
             }
         }
         // A pattern also covers the record tables of groups without a log, so patterns come first.
-        chosen.sort_by_key(|(.., pattern)| pattern.is_none());
+        chosen.order_by_key(|(.., pattern)| pattern.is_none());
         let mut found: Vec<(bool, RecordTables)> = Vec::new();
         let is_new = |found: &[(bool, RecordTables)], table: &Table| {
             found.iter().all(|(_, records)| records.names.group(&table.name).is_none())
@@ -284,7 +284,7 @@ impl<'f> File<'f> {
             }
         }
         // A label would change the key of the term, so the table with the term is the one without a label.
-        found.sort_by_key(|(has_term, _)| !has_term);
+        found.order_by_key(|(has_term, _)| !has_term);
         let mut found: Vec<RecordTables> = found.into_iter().map(|(_, records)| records).collect();
         for records in found.iter_mut().skip(1) {
             records.label = label(&records.names).into();

@@ -16,7 +16,7 @@ use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::write::table::KeyOrder;
 use crate::formats::redb::write::{RedbSink, RowEnds, TableRows, TargetTable, Transaction};
 use crate::new_store::{PartialTarget, Sealed, Target};
-use raftlog_model::{GroupId, LogState};
+use raftlog_model::{GroupId, LogState, SharedSort};
 
 /// Format 2 keeps its region tracker in the first page, which must be this large and belong to no tree.
 const TRACKER_ORDER: u8 = 1;
@@ -88,7 +88,7 @@ fn sorted_tables(
         }
     }
     for (table, rows) in tables.values_mut() {
-        rows.sort_by(|(one, _), (other, _)| match &table.order {
+        rows.order_by(|(one, _), (other, _)| match &table.order {
             KeyOrder::Arrival => Ordering::Equal,
             order => order.compare([one, other, &[]], format.is_of_redb_2()),
         });

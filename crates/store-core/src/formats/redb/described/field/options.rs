@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use crate::formats::redb::described::field::{Field, Form, Reached, Step, Value, walk};
 use crate::formats::redb::described::layout::{Record, Role};
 use crate::formats::redb::types::Type;
+use raftlog_model::SharedSort;
 
 /// The position after `steps`, in a form that is the same for `skip 8` and `u64le`. A position that
 /// lies further in the same record is greater.
@@ -96,7 +97,7 @@ impl Record {
         let all = self.fields.iter();
         let mut found: Vec<_> =
             all.filter_map(|(role, field)| Some((*role, field, field.split_at(tag)?.1))).collect();
-        found.sort_by_cached_key(|(.., rest)| position(rest));
+        found.order_by_key(|(.., rest)| position(rest));
         found
     }
 

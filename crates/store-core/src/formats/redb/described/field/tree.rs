@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use crate::codec::msgpack::{Reader, Token};
 use crate::formats::redb::described::field::{Number, Value};
+use raftlog_model::SharedSort;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Syntax {
@@ -206,7 +207,7 @@ impl Syntax {
     /// missing.
     pub(super) fn container(self, mut members: Vec<(&str, Vec<u8>)>) -> Option<Vec<u8>> {
         let is_list = members.iter().all(|(name, _)| name.parse::<usize>().is_ok());
-        members.sort_by_key(|(name, _)| name.parse::<usize>().ok());
+        members.order_by_key(|(name, _)| name.parse::<usize>().ok());
         let colon: &[u8] = if self == Syntax::Json { b":" } else { b"" };
         let mut all = Vec::new();
         for (at, (name, value)) in members.into_iter().enumerate() {

@@ -7,6 +7,7 @@ use crate::formats::redb::described::field::{
 };
 use crate::formats::redb::described::layout::{Record, Role};
 use crate::formats::redb::types::Type;
+use raftlog_model::SharedSort;
 
 /// Values in JSON, msgpack or CBOR that the program has written. They show what a layout does not say.
 #[derive(Default)]
@@ -95,7 +96,7 @@ impl Writer<'_> {
             all.filter(|member| old.is_empty() || member.value.is_some()).collect();
         // New bytes grow from the first field to the last. Where a field has two roles, the one
         // with a value goes first.
-        due.sort_by_cached_key(|member| (position(&member.field.steps), member.value.is_none()));
+        due.order_by_key(|member| (position(&member.field.steps), member.value.is_none()));
         due.into_iter().try_fold(old.to_vec(), |bytes, member| self.put(member, of, bytes))
     }
 

@@ -23,7 +23,7 @@ use crate::formats::redb::described::reading::Doubt;
 use crate::formats::redb::described::rows::Sampled;
 use crate::formats::redb::types::Type;
 use crate::formats::redb::words::Words;
-use raftlog_model::EntryKind;
+use raftlog_model::{EntryKind, SharedSort};
 
 /// Terms stay far below this, and times in seconds above it.
 pub const TERM_END: u64 = 1 << 30;
@@ -367,7 +367,7 @@ fn find_indexes(rows: &Rows<'_>, probes: &[&Sampled], fields: &BTreeSet<Field>) 
             indexes.push(field.clone());
         }
     }
-    indexes.sort_by_key(rank);
+    indexes.order_by_key(rank);
     // A small number reads the same as a u64, a u32 and a varint. The widest is the program's.
     if let Some(best) = indexes.first().cloned() {
         indexes.retain(|field| is_akin(field, &best) && width(field) == width(&best));
@@ -421,7 +421,7 @@ fn term_candidates(
             candidates.push(candidate);
         }
     }
-    candidates.sort_by_cached_key(|TermCandidate { field, .. }| {
+    candidates.order_by_key(|TermCandidate { field, .. }| {
         let is_like_index = indexes.iter().any(|index| Family::of(index) == Family::of(field));
         (!field.is_named() && !is_like_index, rank(field))
     });

@@ -23,6 +23,7 @@ use crate::formats::redb::search::common_pattern;
 use crate::formats::redb::tables::{LOG_PAGE_NAME, Table};
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::{Topic, Words};
+use raftlog_model::SharedSort;
 
 /// How many keys are read at each end of a table.
 const END_KEYS: usize = 2_048;
@@ -183,7 +184,7 @@ fn runs(
     }
     let mut found: Vec<_> = runs.into_iter().filter(|(_, run)| run.is_consecutive()).collect();
     // A padded number outgrows its zeros, and the index 0 reads the same in both byte orders.
-    found.sort_by_key(|((_, form), run)| {
+    found.order_by_key(|((_, form), run)| {
         (std::cmp::Reverse(run.keys), run.lowest, form.contains("le}"))
     });
     Ok(found)

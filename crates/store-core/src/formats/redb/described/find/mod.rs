@@ -56,7 +56,7 @@ use crate::formats::redb::words::{Topic, Words, boundary_of};
 use examine::examine;
 use gather::{RecordRow, gather};
 use logs::{Candidate, add_tables_of_groups, candidates_in, name_only_group};
-use raftlog_model::GroupId;
+use raftlog_model::{GroupId, SharedSort};
 use score::Scored;
 
 pub use raft_rs::unlisted_records;
@@ -172,7 +172,7 @@ fn ranked(
         }
         found.push(scored);
     }
-    found.sort_by_key(|scored| Reverse(scored.signs.score()));
+    found.order_by_key(|scored| Reverse(scored.signs.score()));
     Ok(found)
 }
 
@@ -210,7 +210,7 @@ fn candidates(
             }
         }
     }
-    found.sort_by_key(|candidate| Reverse(candidate.names()));
+    found.order_by_key(|candidate| Reverse(candidate.names()));
     found.truncate(CANDIDATES_MAX);
     Ok(found)
 }
@@ -246,7 +246,7 @@ pub fn possible_logs(pages: &Pages, tables: &[Table]) -> Result<Vec<String>, Sto
         }
     }
     let mut found = ranked(pages, tables, &rows, &Hint::default())?;
-    found.sort_by_key(|scored| !scored.signs.prove_log());
+    found.order_by_key(|scored| !scored.signs.prove_log());
     let may_be_empty = may_have_empty_log(&rows);
     for scored in &found {
         if scored.signs.has_entries || may_be_empty && scored.signs.says_log {

@@ -24,7 +24,7 @@ use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Ro
 use crate::formats::redb::tables::Table;
 use crate::formats::redb::types::{TableTypes, Type};
 use crate::formats::redb::words::{Topic, Words, topic};
-use raftlog_model::GroupId;
+use raftlog_model::{GroupId, SharedSort};
 
 /// How many readings of purge marks are compared with all groups.
 const MARK_READINGS_MAX: usize = 256;
@@ -53,7 +53,7 @@ pub fn add_records(
     }
     // Small numbers read the same in several forms, so the group with the longest term record decides.
     let mut by_length = Vec::from_iter(groups.iter().zip(&inferred.votes));
-    by_length.sort_by_key(|(group, votes)| {
+    by_length.order_by_key(|(group, votes)| {
         Reverse(group.term_record(votes).map_or(0, |(row, _)| row.value.len()))
     });
     for (group, votes) in by_length {

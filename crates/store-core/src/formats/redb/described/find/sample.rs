@@ -12,7 +12,7 @@ use crate::formats::redb::described::log::{Found, Group};
 use crate::formats::redb::described::recorded::table_names;
 use crate::formats::redb::described::rows::{Sampled, sample};
 use crate::formats::redb::page_reader::Pages;
-use raftlog_model::GroupId;
+use raftlog_model::{GroupId, SharedSort};
 
 /// The groups of a store share a layout, so a few of them are enough to derive it.
 const GROUPS_MAX: usize = 8;
@@ -77,7 +77,7 @@ pub fn sample_groups<'r>(
         }
         groups.push(group);
     }
-    groups.sort_by_key(|group| group.sample.is_empty());
+    groups.order_by_key(|group| group.sample.is_empty());
     Ok(groups)
 }
 

@@ -27,7 +27,7 @@ use crate::formats::redb::described::records::value_words;
 use crate::formats::redb::described::rival_terms::{ELECTIONS_MAX, LastEntry, rival_of_term};
 use crate::formats::redb::words::Topic;
 use named::by_names;
-use raftlog_model::IndexRange;
+use raftlog_model::{IndexRange, SharedSort};
 use shaped::by_shape;
 
 /// Most clusters number their nodes from 1. A higher number may be a commit index as well.
@@ -283,7 +283,7 @@ impl Votes {
         context.term_min = 0;
         let others = rows.iter().copied().enumerate().filter(|(at, _)| *at != term.at);
         let mut named = Vec::from_iter(others.clone().filter(|(_, row)| row.is_named_for_vote()));
-        named.sort_by_key(|(_, row)| Reverse(Standing::of(row)));
+        named.order_by_key(|(_, row)| Reverse(Standing::of(row)));
         self.add_named_vote(&named, term.claim.term.unwrap_or_default(), context);
         // A group that has not voted may lack the named row that the other groups have.
         if self.claims.len() == 1 && self.doubt.is_none() && !context.has_named_candidate {
@@ -387,7 +387,7 @@ fn term_rows<'r>(
 ) -> Vec<TermRow<'r>> {
     let mut wanted =
         Vec::from_iter(rows.iter().copied().enumerate().filter(|(_, row)| is_wanted(row)));
-    wanted.sort_by_key(|(_, row)| Reverse(Standing::of(row)));
+    wanted.order_by_key(|(_, row)| Reverse(Standing::of(row)));
     let mut found = Vec::new();
     for (at, row) in wanted.into_iter().take(TRIED_ROWS_MAX) {
         let claim = match row.topic {
@@ -403,7 +403,7 @@ fn term_rows<'r>(
             found.push(TermRow { at, row, claim });
         }
     }
-    found.sort_by_key(|term| (Reverse(Standing::of(term.row)), term.claim.doubt.is_some()));
+    found.order_by_key(|term| (Reverse(Standing::of(term.row)), term.claim.doubt.is_some()));
     found
 }
 
@@ -471,7 +471,7 @@ fn prefer_family<T>(
     if readings.iter().map(family_of).any(is_own) {
         readings.retain(|reading| is_own(family_of(reading)) || family_of(reading) == JSON);
     }
-    readings.sort_by_key(|reading| {
+    readings.order_by_key(|reading| {
         let family = family_of(reading);
         (family != JSON, matches!(family, Family::Tree(_)), family)
     });
@@ -568,7 +568,7 @@ fn lone_vote(row: &RecordRow<'_>, context: Context) -> Option<Claim> {
     }
     // Of the two byte orders, the one with a small number is the program's.
     prefer(&mut all, |reading| reading.value.as_u64().is_none_or(|id| id < TERM_END));
-    all.sort_by_key(|item| (!item.is_optional, item.width().is_some_and(|width| width < 4)));
+    all.order_by_key(|item| (!item.is_optional, item.width().is_some_and(|width| width < 4)));
     let best = all.first()?;
     let is_rival = |other: &&Item| {
         other.value != best.value && (best.value != Value::None || other.value != Value::Number(0))

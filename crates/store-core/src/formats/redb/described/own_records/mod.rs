@@ -10,11 +10,16 @@
 //!   the tables of that file, and `keys` writes and compares their rows.
 //! - `rows` reads the keys of either form, so that the two can be compared.
 
+#[cfg(feature = "tool")]
 mod departure;
+#[cfg(feature = "tool")]
 mod keys;
 mod reading;
+#[cfg(feature = "tool")]
 mod rollback;
+#[cfg(feature = "tool")]
 mod rows;
+#[cfg(feature = "tool")]
 mod shape;
 
 use std::collections::BTreeMap;
@@ -28,12 +33,17 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::types::TableTypes;
 use raftlog_model::{GroupId, LogState};
 
+#[cfg(feature = "tool")]
 pub use departure::{Departure, KEY_BYTES_MAX, is_unchanged_source};
+#[cfg(feature = "tool")]
 pub use keys::OwnKeys;
 pub use reading::{as_read, as_stored, cannot_read_vote};
 pub(in crate::formats) use reading::{layout_of_entries, note_about_unread_vote};
+#[cfg(feature = "tool")]
 pub use rollback::OwnRollback;
+#[cfg(feature = "tool")]
 pub use rows::as_keys_of;
+#[cfg(feature = "tool")]
 pub(crate) use rows::table_digests;
 
 /// What the conversion has seen in the redb file. A node that has never had one records nothing.

@@ -16,7 +16,7 @@ use crate::api::Store;
 use crate::formats::embedded::{NodeRecord, entry_at};
 use crate::formats::redb::described::fit::{Ends, misfits};
 use crate::formats::redb::described::layout::{LogLayout, Record, Role};
-#[cfg(feature = "layout-text")]
+#[cfg(feature = "tool")]
 use crate::formats::redb::described::layout_text::parse;
 use crate::formats::redb::described::reading::Reading;
 use crate::formats::redb::described::recorded::{RecordedLayout, SCHEMA_NAME};
@@ -126,7 +126,7 @@ pub(super) fn supplied_layouts(
 }
 
 /// An adapter reads such a log only to refuse it, so it needs no parser.
-#[cfg(not(feature = "layout-text"))]
+#[cfg(not(feature = "tool"))]
 fn parse(_text: &[u8]) -> Result<LogLayout, String> {
     Err("this application was built without the parser for layouts".to_owned())
 }

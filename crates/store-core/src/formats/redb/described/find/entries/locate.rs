@@ -23,7 +23,7 @@ use crate::formats::redb::described::find::parts::{Family, prefer, skipping, wit
 use crate::formats::redb::described::fit::compression_words;
 use crate::formats::redb::described::reading::{Doubt, Subject};
 use crate::formats::redb::types::Type;
-use raftlog_model::LogIndex;
+use raftlog_model::{LogIndex, SharedSort};
 
 /// In a shorter log, any small number may seem to be the length of a text.
 const TEXT_ROWS_MIN: usize = 8;
@@ -44,7 +44,7 @@ impl Numbers {
         };
         let mut possible = self.possible_terms(rows, current, codec);
         narrow(&mut possible, rows, codec);
-        possible.sort_by_key(|candidate| {
+        possible.order_by_key(|candidate| {
             let is_rising = candidate.clearly_rises(rows);
             let rises = if is_rising { candidate.changes().len() } else { 0 };
             (Reverse(rises), candidate.may_be_length(rows), Some(candidate.last()) != current)

@@ -13,7 +13,7 @@ use crate::formats::redb::described::find::vote::{USUAL_ID_MAX, lone_items};
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::other_tables::derived::is_independent_of_log;
 use crate::formats::redb::words::{Topic, Words};
-use raftlog_model::Term;
+use raftlog_model::{SharedSort, Term};
 
 /// No log gets this far. A higher number is a magic number or a hash.
 const INDEX_END: u64 = 1 << 56;
@@ -111,7 +111,7 @@ impl Log<'_> {
         });
         // A byte from 48 to 57 is also a digit, but a log that reaches so far has committed more than 9 entries.
         if topic == Topic::Commit && row.value.len() == 1 && self.ends.bounds.is_some() {
-            numbers.sort_by_key(|lone| Family::of(&lone.field) != self.family);
+            numbers.order_by_key(|lone| Family::of(&lone.field) != self.family);
         }
         numbers
     }
@@ -215,7 +215,7 @@ impl Log<'_> {
         if self.ends.bounds.is_none() && row.value.len() > 3 && is_text(&row.value) {
             all.retain(|parse| !matches!(parse.family, Family::Varint | Family::Bincode));
         }
-        all.sort_by_key(|parse| {
+        all.order_by_key(|parse| {
             let is_narrow =
                 parse.items.iter().any(|item| item.width().is_some_and(|width| width < 8));
             // A 1 in the middle of an id is more likely a node than the tag of an `Option`.

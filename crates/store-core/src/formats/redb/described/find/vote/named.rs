@@ -9,6 +9,7 @@ use crate::formats::redb::described::find::gather::RecordRow;
 use crate::formats::redb::described::find::parts::{Leaf, named_leaves};
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::words::{Topic, is_exact, topic};
+use raftlog_model::SharedSort;
 
 fn has_exact_name(leaf: &Leaf) -> bool {
     leaf.path.last().is_some_and(|name| is_exact(name))
@@ -49,7 +50,7 @@ impl Members {
                 && !self.is_of_log_id(leaf)
         };
         let mut terms: Vec<&Leaf> = self.0.iter().filter(is_term).collect();
-        terms.sort_by_key(|term| {
+        terms.order_by_key(|term| {
             (!has_exact_name(term), term.path.len(), !term.name().is("currentterm"))
         });
         terms
@@ -69,7 +70,7 @@ impl Members {
     fn vote(&self, row: &RecordRow<'_>) -> Option<(&Leaf, Option<String>)> {
         let mut named: Vec<_> =
             self.values().filter(|leaf| leaf.name().topic() == Some(Topic::Vote)).collect();
-        named.sort_by_key(|leaf| !has_exact_name(leaf));
+        named.order_by_key(|leaf| !has_exact_name(leaf));
         let mut unexplained =
             self.values().filter(|leaf| !leaf.is_structure && leaf.name().topic().is_none());
         let may_also_be =

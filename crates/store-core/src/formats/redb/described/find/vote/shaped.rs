@@ -17,6 +17,7 @@ use crate::formats::redb::described::find::marks::TELLING_INDEX_MIN;
 use crate::formats::redb::described::find::parts::{Family, Item, Parse, parses, prefer};
 use crate::formats::redb::described::layout::Role;
 use crate::formats::redb::described::records::candidate_of;
+use raftlog_model::SharedSort;
 
 /// A reading of term and vote by their positions.
 struct Shaped {
@@ -290,7 +291,7 @@ pub(super) fn by_shape(row: &RecordRow<'_>, context: Context) -> Option<Claim> {
         && !readings.iter().any(|reading| reading.family.is_framed())
         && parses.iter().any(|parse| parse.family.is_framed());
     prefer_family(&mut readings, context.family, |reading| reading.family);
-    readings.sort_by_key(|reading| reading.rank(context));
+    readings.order_by_key(|reading| reading.rank(context));
 
     let best = readings.first()?;
     let claim = best.claim.clone();
