@@ -195,6 +195,38 @@ fn a_purged_segment_is_used_after_an_incomplete_spare() {
 }
 
 #[test]
+fn no_failure_or_power_cut_loses_an_entry_while_a_purged_segment_waits_behind_an_incomplete_spare()
+{
+    let mut poisonings = 0;
+    for call in 0..40 {
+        let (fs, log, group) = fresh(&options());
+        let first = fill_to_segment(&fs, &log, group, 1, 2);
+        log.step().expect("stepped");
+        log.write(compacted(group, first - 1, 1)).expect("compacted");
+        log.purge().expect("purged");
+        assert_eq!(file_names(&fs)[1..3], ["00000003.seg", "00000004.seg"]);
+
+        let at = CallNo(fs.calls().0 + call);
+        fs.set_faults(FaultPlan::new().at(at, Fault::Fails(DiskRefusal::Eio)));
+        let steps = Vec::from_iter((0..4).map(|_| log.step()));
+        poisonings += usize::from(steps.iter().any(Result::is_err));
+        let mut acknowledged = Vec::new();
+        for index in first..first + 30 {
+            let entry = entry(index, 1, 1000);
+            if log.write(append_batch(group, std::slice::from_ref(&entry))).is_err() {
+                break;
+            }
+            acknowledged.push(entry);
+        }
+        for image in fs.disk().images(ImageSampling::default()).distinct().take(4) {
+            let log = sim_log(&SimFs::on(image.disk), &options()).expect("opens");
+            assert!(all_entries(&log, group).starts_with(&acknowledged), "call {call}");
+        }
+    }
+    assert!(poisonings > 0, "the sync of the directory was among the calls");
+}
+
+#[test]
 fn a_spare_is_not_reported_as_damage_and_the_next_start_removes_it() {
     let (fs, log, group) = fresh(&options());
     log.write(append_batch(group, &[entry(1, 1, 1000)])).expect("written");

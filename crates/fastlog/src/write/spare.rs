@@ -130,9 +130,9 @@ impl Spares {
         }
         // If this sync fails, other new names in the directory may be lost, too. So the log must
         // stop.
-        self.files.sync_dir().map_err(|error| syncs.poison(error))?;
-        state.ready.push_front(Spare { name_synced: true, ..spare });
-        Ok(())
+        let synced = self.files.sync_dir();
+        state.ready.push_front(Spare { name_synced: synced.is_ok(), ..spare });
+        synced.map_err(|error| syncs.poison(error))
     }
 
     fn create(&self, number: SegmentNo) -> Result<Spare, IoError> {
@@ -155,6 +155,9 @@ impl Spares {
         state.requested = None;
         let begun = state.unfinished.take().map(|unfinished| unfinished.spare);
         let prepared = begun.or_else(|| state.ready.pop_front());
+        // A segment in the file of another number would be lost at the next start.
+        let prepared =
+            prepared.filter(|spare| *spare.file.path == *self.files.segment_path(number));
         if let Some(spare) = prepared.and_then(|spare| self.reopen(spare)) {
             return Ok(spare);
         }
