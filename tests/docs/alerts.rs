@@ -23,7 +23,8 @@ tests:
       - {alertname: RaftLogMetricsMissing, eval_time: 10d, exp_alerts: [{exp_labels: {}}]}
 "#;
 
-/// The log `a` has every trouble from the tenth minute on, `b` is healthy, and `c` was closed on a full disk.
+/// The log `a` has every trouble from the tenth minute on, and `d` only a flush that hangs. `b` is healthy, and `c`
+/// is closed, as after a full disk has stopped its node.
 const FASTLOG_RULE_TESTS: &str = r#"
 rule_files: [rules.yml]
 tests:
@@ -38,18 +39,25 @@ tests:
       - {series: 'fastlog_failed_purges_total{path="a"}', values: '0x9 1x20'}
       - {series: 'fastlog_poisoned{path="a"}', values: '0x9 1x20'}
       - {series: 'fastlog_open{path="a"}', values: '1x30'}
+      - {series: 'fastlog_report_timestamp_seconds{path="a"}', values: '0+60x9 600x20'}
+      - {series: 'fastlog_report_timestamp_seconds{path="b"}', values: '0+60x30'}
+      - {series: 'fastlog_report_timestamp_seconds{path="c"}', values: '0x30'}
+      - {series: 'fastlog_queued_entries{path="d"}', values: '1x30'}
+      - {series: 'fastlog_flushes_total{path="d"}', values: '0+9x9 90x20'}
+      - {series: 'fastlog_open{path="d"}', values: '1x30'}
       - {series: 'fastlog_sync_duration_seconds_count{path="b"}', values: '7x30'}
       - {series: 'fastlog_sync_duration_seconds_sum{path="b"}', values: '3x30'}
       - {series: 'fastlog_failed_purges_total{path="b"}', values: '0x30'}
       - {series: 'fastlog_open{path="b"}', values: '1x30'}
-      - {series: 'fastlog_full{path="c"}', values: '1x30'}
+      - {series: 'fastlog_full{path="c"}', values: '0x9 1x20'}
       - {series: 'fastlog_open{path="c"}', values: '0x30'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
     alert_rule_test:
       - {alertname: FastLogSlowSyncs, eval_time: 20m, exp_alerts: [{exp_labels: {path: a}}]}
+      - {alertname: FastLogStalled, eval_time: 20m, exp_alerts: [{exp_labels: {path: a}}, {exp_labels: {path: d}}]}
       - {alertname: FastLogDiskFilling, eval_time: 20m, exp_alerts: [{exp_labels: {path: a}}]}
-      - {alertname: FastLogDiskFull, eval_time: 20m, exp_alerts: [{exp_labels: {path: a}}]}
+      - {alertname: FastLogDiskFull, eval_time: 20m, exp_alerts: [{exp_labels: {path: a}}, {exp_labels: {path: c}}]}
       - {alertname: FastLogPurgesFail, eval_time: 20m, exp_alerts: [{exp_labels: {path: a}}]}
       - {alertname: FastLogStopped, eval_time: 20m, exp_alerts: [{exp_labels: {path: a}}]}
 "#;

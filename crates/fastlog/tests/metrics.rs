@@ -88,6 +88,9 @@ fn a_log_reports_that_it_has_stopped() {
     fs.set_faults((next..next + 1000).fold(FaultPlan::new(), fail));
     assert!(append(&log, 2).is_err());
     wait_for("fastlog_poisoned", "/failing", 1.0);
+    drop(log);
+    assert_eq!(value("fastlog_open", "/failing"), Some(0.0));
+    assert_eq!(value("fastlog_poisoned", "/failing"), Some(1.0));
 }
 
 #[test]

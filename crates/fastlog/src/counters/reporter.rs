@@ -15,19 +15,19 @@ use super::Counters;
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 const SYNC_DURATION: &str = "fastlog_sync_duration_seconds";
 
-/// Whether a log accepts writes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Condition {
-    Running,
-    Poisoned,
-    Closed,
+pub(crate) struct Condition {
+    pub(crate) is_open: bool,
+    /// This lasts beyond the close, which usually follows before anybody has looked.
+    pub(crate) is_poisoned: bool,
 }
 
 /// All that is reported about a log at one time.
 pub(crate) struct Report {
     pub(crate) counters: Counters,
     pub(crate) kept_bytes: u64,
-    pub(crate) condition: Condition,
+    /// Since 1970.
+    pub(crate) time: Duration,
 }
 
 struct Total {
@@ -116,7 +116,8 @@ impl Reporter {
         let mut previous = self.previous.lock().unwrap_or_else(PoisonError::into_inner);
         let is_due = now >= previous.time.saturating_add(REPORT_INTERVAL);
         let is_new = previous.condition != Some(condition);
-        if previous.condition == Some(Condition::Closed) || !(is_due || is_new) {
+        let was_closed = previous.condition.is_some_and(|condition| !condition.is_open);
+        if was_closed || !(is_due || is_new) {
             return;
         }
         let report = look();
@@ -127,11 +128,11 @@ impl Reporter {
             metrics::describe_counter!(name, unit, help);
             metrics::counter!(name, Arc::clone(&self.labels)).increment(increase);
         }
-        self.set_gauges(&report);
+        self.set_gauges(&report, condition);
         *previous = Previous { counters: report.counters, time: now, condition: Some(condition) };
     }
 
-    fn set_gauges(&self, report: &Report) {
+    fn set_gauges(&self, report: &Report, condition: Condition) {
         let set = |name: &'static str, unit: Unit, value: f64, help: &'static str| {
             metrics::describe_gauge!(name, unit, help);
             metrics::gauge!(name, Arc::clone(&self.labels)).set(value);
@@ -139,12 +140,14 @@ impl Reporter {
         let bytes = |name, value: u64, help| set(name, Unit::Bytes, value as f64, help);
         let count = |name, value: u64, help| set(name, Unit::Count, value as f64, help);
         let flag = |name, value: bool, help| count(name, value.into(), help);
+        let seconds =
+            |name, value: Duration, help| set(name, Unit::Seconds, value.as_secs_f64(), help);
 
-        let Report { counters, kept_bytes, condition } = *report;
-        let longest = counters.sync_time_max.as_secs_f64();
-        set("fastlog_longest_sync_seconds", Unit::Seconds, longest, "Longest sync of this start.");
-        flag("fastlog_open", condition != Condition::Closed, "1 until the log is closed.");
-        flag("fastlog_poisoned", condition == Condition::Poisoned, "1 if the log has stopped.");
+        let Report { counters, kept_bytes, time } = *report;
+        seconds("fastlog_report_timestamp_seconds", time, "When the log has last reported.");
+        seconds("fastlog_longest_sync_seconds", counters.sync_time_max, "Longest sync so far.");
+        flag("fastlog_open", condition.is_open, "1 until the log is closed.");
+        flag("fastlog_poisoned", condition.is_poisoned, "1 if the log has stopped.");
         flag("fastlog_full", counters.is_full, "1 while appends are refused for lack of space.");
         count("fastlog_queued_entries", counters.queued_entries, "Entries that are not written.");
         count("fastlog_segments", counters.segments, "Segment files in use.");

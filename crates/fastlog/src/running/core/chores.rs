@@ -54,9 +54,8 @@ impl Core {
         match chore {
             Chore::Flush => self.flush_if_due(),
             Chore::Sync => {
-                let synced = self.sync_if_due();
                 self.report_metrics();
-                synced.map(drop)
+                self.sync_if_due().map(drop)
             }
             Chore::Space => self.manage_space(),
             Chore::Load => {
@@ -326,7 +325,11 @@ impl Threads {
             }
             let core = Arc::clone(core);
             let thread = std::thread::Builder::new().name(chore.thread_name().to_owned());
-            let started = thread.spawn(move || core.serve(chore));
+            let started = thread.spawn(move || {
+                core.serve(chore);
+                // The chore may have ended because the log is poisoned.
+                core.report_metrics();
+            });
             threads
                 .running
                 .push(started.map_err(|error| IoError::new("start", "a thread", error))?);

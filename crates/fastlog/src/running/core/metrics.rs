@@ -1,4 +1,4 @@
-//! Hands the counters to the crate `metrics`. The thread that syncs does so, and no writer waits for it.
+//! Hands the counters to the crate `metrics`. That is mostly left to the thread of the chore that syncs.
 
 use super::Core;
 
@@ -15,18 +15,12 @@ impl Core {
         use crate::counters::reporter::{Condition, Report};
 
         let Some(meter) = &self.files.meter else { return };
-        let has_released_files = self.state().lock.is_none();
-        let condition = if has_released_files {
-            Condition::Closed
-        } else if matches!(self.syncs.check(), Err(crate::error::Error::Poisoned { .. })) {
-            Condition::Poisoned
-        } else {
-            Condition::Running
-        };
-        meter.reporter.report(self.clock.monotonic(), condition, || {
+        let is_open = self.state().lock.is_some();
+        let is_poisoned = matches!(self.syncs.check(), Err(crate::error::Error::Poisoned { .. }));
+        meter.reporter.report(self.clock.monotonic(), Condition { is_open, is_poisoned }, || {
             let counters = self.counters();
-            let kept_bytes = if has_released_files { 0 } else { self.state().cache.held_bytes() };
-            Report { counters, kept_bytes, condition }
+            let kept_bytes = if is_open { self.state().cache.held_bytes() } else { 0 };
+            Report { counters, kept_bytes, time: self.clock.wall() }
         });
     }
 }
