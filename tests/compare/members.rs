@@ -163,7 +163,7 @@ fn a_healthy_cluster_passes_under_any_names() {
 fn a_file_tells_a_learner_from_a_voter() {
     let case = cluster("openraft/learner");
     case.run(0, "mv n1 east; mv n4 west; echo 'not an id' > east/node-id");
-    assert_promises_nothing(&case, "east west", &[]);
+    assert_promises_nothing(&case, "east west", &["at least 1 voter was not given"]);
     case.says("recover east west", REFUSED, &["`node-id`"]);
     case.run(0, r"echo 1 > east/node-id; printf '\357\273\2774\r\n' > west/node-id");
     let nodes = case.report(3, "compare east west")["result"]["nodes"].take();

@@ -321,6 +321,9 @@ fn missing_voters(
         "given"
     };
     if verdict.is_majority_given(joint) {
+        // A node whose id is unknown may be a learner.
+        let at_least =
+            if nodes.iter().any(|node| node.member.is_none()) { "at least " } else { "" };
         return match servers.saturating_sub(given) {
             0 if verdict.voters.is_none() => {
                 "no voter list was found, so only these nodes are counted: if the cluster has \
@@ -333,9 +336,11 @@ fn missing_voters(
                  which member it is\n",
                 words::count(missing, "voter was", "voters were")
             ),
-            1 => format!("1 voter was not {verb}, so its entries are not known\n"),
+            1 => format!("{at_least}1 voter was not {verb}, so its entries are not known\n"),
             missing => {
-                format!("{missing} voters were not {verb}, so their entries are not known\n")
+                format!(
+                    "{at_least}{missing} voters were not {verb}, so their entries are not known\n"
+                )
             }
         };
     }
