@@ -222,7 +222,7 @@ fn an_adapter_brings_at_most_35_packages_and_only_two_formats() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
-fn only_the_lean_features_leave_out_redb() {
+fn only_some_features_of_an_adapter_bring_redb() {
     for (adapter, features, expected) in [
         ("raftlog-openraft", "lean-v0_9,lean-v0_10", 0),
         ("raftlog-openraft", "v0_9", 2),

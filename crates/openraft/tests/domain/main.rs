@@ -2,7 +2,7 @@
 //! of openraft, both kinds of leader id, every codec and many types of node ids.
 //!
 //! Every pair of a node id and a codec runs. With the feature `every-type`, each pair runs with each
-//! kind of leader id. With `openraft/single-term-leader`, 0.9 has its other kind. A pair takes seconds
+//! kind of leader id. With `openraft9/single-term-leader`, 0.9 has its other kind. A pair takes seconds
 //! to compile, so the feature `sample-of-types` keeps only two codecs for each node id.
 
 #![allow(clippy::disallowed_methods)]

@@ -33,7 +33,7 @@ pub struct LocatedHead {
 
 /// An iterator over entries in index order. An `Err(StoreError::Fault)` stands for one damaged
 /// range, and the iterator continues after it. After any other error it ends. The iterator can run
-/// on another thread; see [`ahead`](crate::io::prefetch).
+/// on another thread; see `io::prefetch`.
 pub type Entries<'s> = Box<dyn Iterator<Item = Result<Located, StoreError>> + Send + 's>;
 
 /// Like [`Entries`], but without the entry contents.

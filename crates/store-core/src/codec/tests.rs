@@ -372,3 +372,18 @@ proptest! {
         let _result = decode(&SharedBytes::from(bytes), LogIndex(1));
     }
 }
+
+#[test]
+fn only_the_row_of_an_entry_is_what_it_joins_to() {
+    use super::{Encoding, LeaderIdForm, ValueCodec};
+
+    let codec = ValueCodec::Openraft(Encoding::Json, LeaderIdForm::Term);
+    let text = r#"{"log_id":{"leader_id":2,"index":7},"payload":{"Normal":"set"}}"#;
+    let row = SharedBytes::from(text.as_bytes());
+    let entry = codec.decode_in(&row, 0..row.len(), LogIndex(7)).expect("an entry").entry;
+    assert!(codec.joins_to(&entry, &row));
+    assert!(codec.joins_to(&entry, text.as_bytes()));
+    for other in [text.replace("set", "get"), text.replace('2', "3"), format!("{text} ")] {
+        assert!(!codec.joins_to(&entry, other.as_bytes()), "{other}");
+    }
+}

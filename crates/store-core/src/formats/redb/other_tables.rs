@@ -3,7 +3,7 @@
 //! "Other tables" stands for everything in such a file that is not the log: whole tables, and those
 //! keys of the log's record tables for which [`is_log_key`] is false, such as `last_applied`.
 //!
-//! [`split()`] writes them into a new redb file, and [`log_only`] shows the log that remains. [`Join`]
+//! [`split()`] writes them into a new redb file, and [`log_only`] shows the log that remains. `Join`
 //! writes a log and the other tables of a file into one new file. `Keep` carries them from one redb
 //! file into the next, and so does `RecordEdits`, which changes single records of the log.
 

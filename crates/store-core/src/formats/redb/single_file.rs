@@ -12,7 +12,7 @@ use raftlog_vfs::{Clock, Fs};
 /// read.
 ///
 /// # Errors
-/// As [`Driver::open`].
+/// If the file is locked, cannot be read, or has no such log.
 pub fn open_file(
     fs: &dyn Fs,
     clock: &dyn Clock,
@@ -25,7 +25,7 @@ pub fn open_file(
 /// Like [`open_file`], but the log may also be read by the layout that raftlog finds.
 ///
 /// # Errors
-/// As [`Driver::open`].
+/// If the file is locked, cannot be read, or has no such log.
 #[doc(hidden)]
 pub fn open_any_file(fs: &dyn Fs, clock: &dyn Clock, path: &Path) -> Result<RedbStore, StoreError> {
     let lock = lock_file(fs, clock, path, Duration::ZERO)?;
