@@ -433,3 +433,41 @@ impl Syncs {
         lock(&self.state).closed = true;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::{Batch, FastLog, Options, Stepping};
+    use raftlog_model::{Entry, GroupId, LogIndex, Term};
+    use raftlog_vfs::sim::{Profile, SimClock, SimFs};
+
+    /// A full segment must not change in a crash. Only a race leads here, so the test makes the call itself.
+    #[test]
+    fn a_sync_point_is_synced_if_its_segment_has_ended_meanwhile() {
+        let fs = SimFs::new(Profile::StrictPosix);
+        let options = Options {
+            segment_bytes: Some(16 << 10),
+            stepping: Stepping::Caller,
+            ..Options::default()
+        };
+        let clock = Arc::new(SimClock::new());
+        let log = FastLog::create(Arc::new(fs.clone()), clock, Path::new("/log"), &options);
+        let log = log.expect("created");
+        let group = log.create_group(&GroupId::Unnamed).expect("created");
+        let syncs = Arc::clone(&log.core.state().writer.as_ref().expect("not in use").syncs);
+        let ended = lock(&syncs.segments).last().cloned().expect("the active segment");
+        for index in 1..=20 {
+            let mut batch = Batch::new();
+            let entry = Entry::command(LogIndex(index), Term(1), &[7; 1000]);
+            batch.append(group, &[entry]).expect("small");
+            log.write(batch).expect("written");
+        }
+
+        fs.start_trace();
+        syncs.write_early_sync_point(&ended).expect("written");
+        let calls = fs.take_trace();
+        assert!(calls.last().is_some_and(|call| call.operation.is_sync()), "{calls:?}");
+    }
+}
