@@ -68,6 +68,24 @@ fn discard_accepts_only_a_tail_that_raft_may_have_replaced() {
 
 #[test]
 #[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
+fn a_restore_that_ends_where_the_node_did_is_no_evidence_of_an_old_copy() {
+    let case = Case::empty();
+    let members = [("n1", 0), ("n2", 0), ("n3", 0)];
+    // The leader has outlived its followers.
+    for (node, last) in [("n1", 50), ("n2", 51), ("n3", 50)] {
+        let entries = Vec::from_iter((2..=last).map(|index| (index, 2)));
+        write_server(&case.dir.join(node), &members, &entries);
+    }
+    case.says(ALL, 0, &[]);
+    case.run(0, "raftlog backup n1 b.tgz; raftlog migrate n1 --to raft-wal --in-place");
+    case.run(0, "raftlog migrate n1 --to boltdb --in-place; raftlog restore b.tgz n1 --in-place");
+    case.says(ALL, 0, &[]);
+    case.run(0, "rm -r n1; mkdir n1; raftlog restore b.tgz n1 --in-place");
+    case.says(ALL, 3, &["after a restore"]);
+}
+
+#[test]
+#[cfg_attr(below_ci, ignore = "needs RAFTLOG_TESTS=ci")]
 fn a_segment_without_an_index_hinders_followers_but_not_the_start() {
     let case = healthy("vault-wal");
     case.says("verify n1", 3, &["R121", "follower", "migrate n1 --to raft-wal --in-place"]);

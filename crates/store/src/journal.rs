@@ -221,6 +221,10 @@ pub struct Journal {
     /// The id of the node's FastLog after the change. Releases up to 0.8.0 did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fastlog_id: Option<String>,
+    /// Whether the node had a sound log with the same `ends` before the change. Releases up to 0.10.0 did not
+    /// record it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_ends: bool,
 }
 
 impl Journal {
@@ -232,7 +236,8 @@ impl Journal {
     /// Whether the change has left the node without entries that it may once have had. A restore onto an
     /// empty disk loses none, but does that too.
     pub fn has_gone_back(&self) -> bool {
-        self.loses_entries || self.command == "restore"
+        let may_be_older = self.command == "restore" && !self.keeps_ends;
+        self.loses_entries || may_be_older
     }
 
     /// Whether one of several voters must stay out of elections until a leader has sent it entries.

@@ -133,6 +133,7 @@ impl Lease<'_> {
             loses_entries: change.losses.has_data(),
             converts: Some(change.converts),
             ends: change.may_go_back().then(|| change.ends.clone()),
+            keeps_ends: change.keeps_ends,
             needs_leader: Some(change.needs_leader),
             position: change.position.clone(),
             redb_layout: change.redb_layout.clone(),

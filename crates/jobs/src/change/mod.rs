@@ -124,6 +124,8 @@ pub struct Change {
     pub(crate) position: Option<String>,
     /// See [`Journal::ends`](crate::store::journal::Journal::ends).
     pub(crate) ends: Vec<GroupEnd>,
+    /// See [`Journal::keeps_ends`](crate::store::journal::Journal::keeps_ends).
+    pub(crate) keeps_ends: bool,
     /// See [`Journal::needs_leader`](crate::store::journal::Journal::needs_leader).
     pub(crate) needs_leader: bool,
     /// Whether all new files are copies that raftlog has made of the node's sound files.

@@ -116,6 +116,8 @@ impl Gate<'_> {
         let conditions = procedures::for_older_files(node, &before, after.furthest(), &judged);
         judged.change.conditions.extend(conditions);
         if change.is_backup() && is_node_intact {
+            let ends_before = before.furthest().map(|log| position::ends(&log.node));
+            judged.change.keeps_ends = ends_before.as_ref() == Some(&judged.change.ends);
             judged.converts_back = judged.format_to_convert_back(self.fs.as_ref(), &before);
         }
         Ok(judged.conclude(server))
