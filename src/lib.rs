@@ -24,28 +24,30 @@
 //!
 //! | to | use | or, without the command line, the crate |
 //! |---|---|---|
-//! | do what a command does | [`inspect`], [`verify`], [`assess`], [`migrate`], [`in_place`], [`repair`], [`compare`], [`backup`] | `raftlog-jobs` |
+//! | do all that a command does, with its refusals and its steps | [`operations`], [`recover`] | `raftlog-jobs` |
+//! | do the main work of a command | [`inspect`], [`verify`], [`assess`], [`migrate`], [`in_place`], [`repair`], [`compare`], [`backup`] | `raftlog-jobs` |
 //! | read and write the entries of any format | [`store`] | `raftlog-store` |
 //! | keep the log of your own Raft node | [`fastlog`] | `raftlog-openraft`, `raftlog-raft-rs`, `raftlog-fastlog` |
 
-#[doc(hidden)]
-pub mod bench;
 mod commands;
-mod ui;
+mod line;
+mod terminal;
 
+#[doc(hidden)]
+pub use raftlog_bench as bench;
 #[doc(no_inline)]
 pub use raftlog_fastlog as fastlog;
 #[doc(inline)]
 pub use raftlog_jobs::dual;
+#[doc(no_inline)]
+pub use raftlog_jobs::{
+    advice, assess, backup, compare, exit, failure, in_place, inspect, live, migrate, operations,
+    recover, repair, rewind, session, verify,
+};
 #[doc(hidden)]
 pub use raftlog_jobs::{
     archive, change, compact, decode, deleted_files, discard, gate, keys, node, runbook,
 };
-#[doc(no_inline)]
-pub use raftlog_jobs::{
-    assess, backup, compare, in_place, inspect, live, migrate, repair, rewind, verify,
-};
-use raftlog_jobs::{histogram, source};
 #[doc(no_inline)]
 pub use raftlog_model::{self as model, event};
 #[doc(hidden)]
@@ -60,10 +62,13 @@ pub use raftlog_vfs as vfs;
 /// The parts of the output that the tests compare with the manual and the schemas.
 #[doc(hidden)]
 pub mod report {
-    pub use crate::ui::report::{Exit, document, schema};
+    pub use crate::commands::schema::types as schema;
+    pub use crate::terminal::envelope::document;
 }
 
 /// The command line.
 pub mod cli {
-    pub use crate::commands::{command, run};
+    pub use crate::commands::run;
+    pub use crate::line::help::command;
+    pub use crate::line::printing::printed;
 }

@@ -2,6 +2,7 @@
 
 mod boundaries;
 mod circles;
+mod commands;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +13,7 @@ use sha2::{Digest, Sha256};
 /// The layers of a crate, lowest first. A module may use only modules in lower layers.
 type Layers = &'static [&'static [&'static str]];
 
-const ARCHITECTURE: [(&str, Layers); 6] = [
+const ARCHITECTURE: [(&str, Layers); 5] = [
     (
         "crates/store-core/src",
         &[
@@ -48,11 +49,13 @@ const ARCHITECTURE: [(&str, Layers); 6] = [
                 "decode",
                 "deleted_files",
                 "histogram",
+                "exit",
                 "layout_file",
                 "rehearsal",
+                "words",
             ],
             &["change", "node"],
-            &["compact", "compare", "dual", "inspect", "live", "migrate", "runbook"],
+            &["compact", "compare", "dual", "inspect", "live", "migrate"],
             &["state_store"],
             &["backup", "imported_store"],
             &["source"],
@@ -60,10 +63,15 @@ const ARCHITECTURE: [(&str, Layers); 6] = [
             &["rewind", "verify"],
             &["gate", "keys"],
             &["assess", "in_place"],
-            &["discard", "plan"],
+            &["discard"],
+            &["advice"],
+            &["failure"],
+            &["session"],
+            &["recover"],
+            &["operations"],
+            &["runbook"],
         ],
     ),
-    ("src", &[&["bench"], &["ui"], &["commands"]]),
     (
         "crates/fastlog/src",
         &[
@@ -183,7 +191,7 @@ fn no_import_runs_upwards() {
             assert_eq!(forbidden_modules(layers, &path, &text), [""; 0], "{dir}/{path}");
         }
     }
-    let [_, (_, store), (_, jobs), _, (_, engine), _] = ARCHITECTURE;
+    let [_, (_, store), (_, jobs), (_, engine), _] = ARCHITECTURE;
     assert_eq!(forbidden_modules(engine, "read/x.rs", "use crate::write::tail;"), ["write"]);
     assert_eq!(forbidden_modules(store, "formats/x.rs", "use crate::servers::all;"), ["servers"]);
     assert_eq!(
@@ -201,7 +209,7 @@ fn the_store_has_at_most_a_dozen_modules() {
 /// A name from the crate's root could come from any layer.
 #[test]
 fn every_import_in_the_store_the_engine_and_embed_names_a_module() {
-    let [_, store, _, _, engine, embed] = ARCHITECTURE;
+    let [_, store, _, engine, embed] = ARCHITECTURE;
     for (dir, layers) in [store, engine, embed] {
         let is_module = |name: &&str| layers.concat().contains(name);
         for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
@@ -219,36 +227,6 @@ fn libraries() -> Vec<String> {
 }
 
 #[test]
-fn the_libraries_name_no_command_and_do_not_need_clap() {
-    let tool = raftlog::cli::command();
-    for dir in libraries() {
-        let manifest =
-            fs::read_to_string(root().join(&dir).join("../Cargo.toml")).expect("a crate");
-        assert!(!manifest.contains("clap"), "{dir}");
-        // The steps of a runbook or of a procedure may call the tool.
-        let has_steps =
-            |path: &str| path.starts_with("runbook/") || path.ends_with("procedures.rs");
-        for (path, text) in code(&dir).iter().filter(|(path, _)| !has_steps(path)) {
-            // A library that refuses to start names the upgrade step, or the step that undoes a conversion.
-            let text = if ["crates/fastlog/src", "crates/embed/src"].contains(&dir.as_str()) {
-                text.replace("`raftlog migrate ", "")
-                    .replace("`raftlog revert DIR`", "")
-                    .replace("`raftlog rollback DIR`", "")
-            } else {
-                text.clone()
-            };
-            // "A raftlog backup" is a file.
-            let text =
-                text.replace("a raftlog backup", "").replace("decompressed raftlog backup", "");
-            for command in tool.get_subcommands().map(|command| command.get_name()) {
-                let names = |end| text.contains(&format!("raftlog {command}{end}"));
-                assert!(![" ", "`", "\""].into_iter().any(names), "{dir}/{path} names {command}");
-            }
-        }
-    }
-}
-
-#[test]
 fn no_code_searches_a_message() {
     for dir in libraries().into_iter().chain(["src".to_owned()]) {
         for (path, text) in code(&dir) {
@@ -262,13 +240,6 @@ fn no_code_searches_a_message() {
                 }
             }
         }
-    }
-}
-
-#[test]
-fn each_command_has_its_file() {
-    for command in raftlog::cli::command().get_subcommands().map(|command| command.get_name()) {
-        assert!(root().join(format!("src/commands/{command}.rs")).is_file(), "{command}");
     }
 }
 

@@ -1,23 +1,21 @@
-//! The command line. Each command has a file with its flags, which turns them into a job's options,
-//! and the job's outcome into a report and an exit code. The doc comments on commands and flags become
-//! the text of `--help`, the manual pages and the completions.
+//! The program: its commands, and the way from the process's arguments to one of them. The doc comments on
+//! commands and flags become the text of `--help`, the manual pages and the completions.
 
 mod apply;
-mod arguments;
 mod backup;
-mod bench;
+pub mod bench;
 mod compact;
 mod compare;
 mod completions;
 mod diff;
 mod discard;
+mod dispatch;
 mod dump;
-mod explain;
+pub mod explain;
 mod export;
 mod formats;
 mod get;
-mod help;
-mod inspect;
+pub(crate) mod inspect;
 mod ls;
 mod man;
 mod migrate;
@@ -29,10 +27,10 @@ mod revert;
 mod rewind;
 mod rollback;
 mod runbook;
-mod schema;
-mod simulate;
+pub mod schema;
+pub mod simulate;
 mod summary;
-mod verify;
+pub(crate) mod verify;
 
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -40,26 +38,25 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand, ValueEnum};
+use raftlog_jobs::advice::Locations;
+use raftlog_jobs::exit::Exit;
+use raftlog_jobs::failure::{Failure, Kind, Result};
+use raftlog_jobs::session::Session;
 
-use crate::commands::arguments::{guess, json_error, no_effect, parser, spelling};
-use crate::ui::destination::refuse_standard_output;
-use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::flags::{MessageArgs, OutputArgs, StoreArgs};
-use crate::ui::grammar::Grammar;
-use crate::ui::interruption::Interruption;
-use crate::ui::line::Line;
-use crate::ui::report::output::tell;
-use crate::ui::report::{Color, Exit, Paint};
-use crate::ui::session::Session;
-use crate::ui::wal_dir::OnHiddenLog;
-
-pub use help::command;
+use crate::line::flags::{MessageArgs, OutputArgs};
+use crate::line::grammar::Grammar;
+use crate::line::help::command;
+use crate::line::{Line, guess, json_error, no_effect, parser, spelling};
+use crate::terminal::interruption::Interruption;
+use crate::terminal::output::tell;
+use crate::terminal::style::{Color, Paint};
+use crate::terminal::{Terminal, failures, steps};
 
 /// Moves a Raft log from redb to FastLog and back; backs up, verifies and repairs
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
-struct Arguments {
+pub struct Arguments {
     /// When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     #[arg(display_order = 900, hide_short_help = true)]
@@ -70,7 +67,7 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process creates only one")]
-enum Command {
+pub enum Command {
     /// Show a log, its statistics, or its entries by key, text or time
     #[command(visible_aliases = ["show", "status"], alias = "info")]
     Inspect(inspect::Inspect),
@@ -170,7 +167,7 @@ enum Command {
     /// Print the JSON Schema of a command's output
     Schema {
         /// A command that prints JSON
-        #[arg(value_name = "NAME", value_parser = crate::ui::report::schema::ALL_NAMES)]
+        #[arg(value_name = "NAME", value_parser = schema::types::ALL_NAMES)]
         name: String,
         #[command(flatten)]
         messages: MessageArgs,
@@ -203,7 +200,7 @@ pub fn run() -> ExitCode {
         let message = format!("a bug in raftlog{place}: {}", text.unwrap_or("no message"));
         let failure = Failure::new(Kind::Internal, message);
         let hint = "please report it, with the command and this message";
-        tell(&failure.hint(hint).text(Paint::PLAIN));
+        tell(&failures::text(&failure.hint(hint), &Locations::default(), Paint::PLAIN));
     }));
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     ExitCode::from(guarded(|| run_with(arguments)).code())
@@ -254,47 +251,60 @@ impl Spelled {
 fn run_with(mut typed: Vec<OsString>) -> Exit {
     let program = parser::for_arguments(&mut typed);
     let Spelled { line, to_parse, for_hints, misplaced_path } = Spelled::of(&program, &typed);
-    let mut session = Session::new(for_hints, color_before_parsing(&typed));
+    let mut terminal = Terminal::new(color_before_parsing(&typed));
+    let mut session = for_hints.invocation().map(|asked| terminal.session(asked));
     let failure = match parser::parse(program, &to_parse) {
         Err(error) if error.use_stderr() => match misplaced_path {
             Some(failure) if error.kind() == clap::error::ErrorKind::UnknownArgument => {
-                session.print_failure(&failure);
+                terminal.print_failure(&failure);
                 failure
             }
-            _ => print_usage_error(&session, error, &to_parse),
+            _ => print_usage_error(&terminal, error, &to_parse),
         },
         parsed => {
-            let ended = match parsed {
-                Ok(parsed) => run_command(&mut session, parsed.command, line.as_ref()),
+            let ended = match (parsed, &mut session, &line) {
+                (Ok(parsed), Some(session), Some(line)) => {
+                    run_command(session, &mut terminal, parsed.command, line)
+                }
+                (Ok(_), ..) => Err(Failure::new(Kind::Internal, "a command has no grammar")),
                 // clap returns the help and the version as errors for standard output.
-                Err(help) => session.print_text(&rendered(&help, session.out)),
+                (Err(help), ..) => terminal.print_text(&rendered(&help, terminal.out)),
             };
             let mut failure = match ended {
                 Ok(exit) => return exit,
                 Err(failure) => failure,
             };
-            session.add_rescue(&mut failure);
-            session.print_failure(&failure);
+            if let Some(session) = &session {
+                session.add_rescue(&mut failure);
+            }
+            terminal.print_failure(&failure);
             failure
         }
     };
     let exit = failure.kind.exit();
     match &line {
-        Some(line) => json_error::print(&session, line, failure),
-        None => json_error::print_without_command(&session, &typed, failure),
+        Some(line) => json_error::print(&terminal, line, failure),
+        None => json_error::print_without_command(&terminal, &typed, failure),
     }
     exit
 }
 
-fn run_command(session: &mut Session, mut command: Command, line: Option<&Line>) -> Result<Exit> {
-    session.interruption = Interruption::install()
+/// Leaves the nodes and their locations in `session` and `terminal`, for the report of a failure.
+fn run_command(
+    session: &mut Session,
+    terminal: &mut Terminal,
+    mut command: Command,
+    line: &Line,
+) -> Result<Exit> {
+    terminal.interruption = Interruption::install()
         .map_err(|error| Failure::new(Kind::Io, "cannot listen for signals").cause(error))?;
-    if let Some(line) = line {
-        no_effect::print_notes(session, line);
-        session.named_nodes = line.nodes().into_iter().map(PathBuf::from).collect();
-    }
-    old_paths::follow(session, &mut command);
-    dispatch(session, command)
+    no_effect::print_notes(session, terminal, line);
+    session.named_nodes = line.nodes().into_iter().map(PathBuf::from).collect();
+    old_paths::follow(session, terminal, &mut command);
+    let shared = dispatch::Shared::of(&command, session)?;
+    session.locate(&shared.nodes, &shared.store.wal_dir);
+    terminal.locations = session.locations.clone();
+    dispatch::run(&command, &shared, session, terminal)
 }
 
 /// The help, the version or a usage error.
@@ -306,114 +316,19 @@ fn rendered(error: &clap::Error, paint: Paint) -> String {
 
 /// Prints clap's `error` with hints, and returns it as a failure for the JSON output.
 fn print_usage_error(
-    session: &Session,
+    terminal: &Terminal,
     mut error: clap::Error,
     arguments: &[OsString],
 ) -> Box<Failure> {
     let hints = guess::hints(&mut error, arguments);
-    tell(&rendered(&error, session.err));
+    tell(&rendered(&error, terminal.err));
     for hint in &hints {
-        tell(&hint.lines("hint:", session.err));
+        tell(&steps::lines(hint, "hint:", terminal.err));
     }
     // Tips and the usage follow after an empty line.
     let text = error.render().to_string();
     let reason = text.trim_start_matches("error: ").lines().take_while(|line| !line.is_empty());
     Failure::new(Kind::Usage, reason.map(str::trim).collect::<Vec<_>>().join(" ")).hints(hints)
-}
-
-/// Gives the session the command's shared flags and nodes, and runs the command.
-fn dispatch(session: &Session, command: Command) -> Result<Exit> {
-    // Some commands have only these two parts of `StoreArgs`.
-    let with_output = |output, messages| {
-        session.with_flags(&StoreArgs { output, messages, ..StoreArgs::default() })
-    };
-    let plain = |flags, nodes: &[&PathBuf]| session.with_flags(flags).for_nodes(nodes);
-    let with_archive =
-        |flags, nodes: &[&PathBuf]| session.with_fastlog_archive(flags).for_nodes(nodes);
-    match &command {
-        Command::Inspect(given) => {
-            inspect::run(&with_archive(&given.store, &[&given.path])?.with_live(given.live), given)
-        }
-        Command::Dump(given) => {
-            dump::run(&with_archive(&given.store, &[&given.path])?.with_live(given.live), given)
-        }
-        Command::Verify(given) => {
-            let session = session.with_fastlog_archive(&given.store);
-            let session = session.for_nodes_with(&given.paths, OnHiddenLog::Report)?;
-            verify::run(&session.with_live(given.live), given)
-        }
-        Command::Migrate(given) => {
-            let session = with_archive(&given.store, &Vec::from_iter(&given.source))?;
-            migrate::run(&session.with_live(given.live), given)
-        }
-        Command::Rollback(given) => {
-            rollback::run(&with_archive(&given.store, &[&given.node])?.with_live(given.live), given)
-        }
-        Command::Compact(given) => {
-            compact::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)
-        }
-        Command::Backup(given) => backup::run(
-            &plain(&given.store, &[given.paths(session)?.0])?.with_live(given.live),
-            given,
-        ),
-        Command::Summary(given) => {
-            summary::run(&plain(&given.store, &[&given.path])?.with_live(given.live), given)
-        }
-        Command::Restore(given) => restore::run(&session.with_flags(&given.store), given),
-        Command::Diff(given) => {
-            let session = with_archive(&given.store, &[&given.a, &given.b])?;
-            diff::run(&session.with_live(given.live), given)
-        }
-        Command::Simulate(given) => {
-            if let Some(dir) = &given.keep {
-                refuse_standard_output(session.context(dir))?;
-            }
-            let session = plain(&given.store, &Vec::from_iter(&given.path))?;
-            simulate::run(&session.with_live(given.live), given)
-        }
-        Command::Compare(given) => {
-            let session = plain(&given.compare.store, &Vec::from_iter(&given.compare.nodes))?;
-            let session = session.with_live(given.live);
-            if given.members_template {
-                return compare::members::print_template(&session, &given.compare);
-            }
-            compare::run(&session, &given.compare)
-        }
-        Command::Recover(given) => recover::run(
-            &plain(&given.compare.store, &Vec::from_iter(&given.compare.nodes))?,
-            given,
-        ),
-        Command::Repair(given) => {
-            repair::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)
-        }
-        Command::Rewind(given) => {
-            rewind::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
-        }
-        Command::Apply(given) => apply::run(&plain(&given.store, &[&given.node])?, given),
-        Command::Revert(given) => {
-            let session = session.with_flags(&given.store);
-            revert::run(&session.for_nodes_with(&[&given.node], OnHiddenLog::Warn)?, given)
-        }
-        Command::Discard(given) => discard::run(&plain(&given.store, &[&given.node])?, given),
-        Command::Ls(given) => {
-            ls::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)
-        }
-        Command::Get(given) => {
-            get::run(&plain(&given.store, &[&given.source])?.with_live(given.live), given)
-        }
-        Command::Export(given) => {
-            export::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
-        }
-        Command::Runbook(given) => runbook::run(session, given),
-        Command::Bench(given) => bench::run(&with_output(given.output, given.messages), given),
-        Command::Formats { output, messages } => formats::run(&with_output(*output, *messages)),
-        Command::Explain { topic, .. } => explain::run(session, topic),
-        Command::Schema { name, .. } => schema::run(session, name),
-        Command::Completions { shell, .. } => completions::run(session, *shell),
-        Command::Man { dir, messages } => {
-            man::run(&with_output(OutputArgs::default(), *messages), dir)
-        }
-    }
 }
 
 /// The value of `--color`, extracted before parsing so that it also applies to parse errors.
@@ -443,12 +358,15 @@ mod tests {
 
     #[test]
     fn the_grammar_of_each_command_agrees_with_its_flags() {
-        use crate::ui::grammar::{Live, Nodes, Target};
+        use raftlog_model::Live;
+
+        use crate::line::grammar::{Nodes, Target};
         for sub in command().get_subcommands() {
             let name = sub.get_name();
             let grammar = Grammar::of(name).expect("a row");
             let has = |flag| sub.get_arguments().any(|argument| argument.get_long() == Some(flag));
-            assert_eq!(has("live"), !matches!(grammar.live, Live::Never(_)), "{name}");
+            assert_eq!(has("live"), grammar.verb.expect("a verb").live() != Live::Never, "{name}");
+            assert_eq!(has("live"), grammar.why_not_live.is_empty(), "{name}");
             assert_eq!(has("wal-dir"), grammar.nodes != Nodes::None, "{name}");
             assert!(has("out") || grammar.target != Target::Flag, "{name}");
         }

@@ -2,16 +2,18 @@
 
 use std::path::PathBuf;
 
+use raftlog_jobs::session::Session;
+use raftlog_jobs::source::{fastlog_behind, has_split_state, node_behind};
+use raftlog_jobs::words;
+use raftlog_store::open::app_files::is_same_place;
+
 use crate::commands::Command;
-use crate::source::{fastlog_behind, has_split_state, node_behind};
-use crate::store::open::app_files::is_same_place;
-use crate::ui::flags::StoreArgs;
-use crate::ui::report::output::tell;
-use crate::ui::report::words;
-use crate::ui::session::Session;
+use crate::line::flags::StoreArgs;
+use crate::terminal::Terminal;
+use crate::terminal::output::tell;
 
 /// Replaces each placeholder among the nodes of `command` with the log that it stands for.
-pub(super) fn follow(session: &Session, command: &mut Command) {
+pub(super) fn follow(session: &Session, terminal: &Terminal, command: &mut Command) {
     // A backup may have the log in either format, and only the directory has a place for both.
     if let Command::Restore(given) = command
         && given.in_place
@@ -44,7 +46,7 @@ pub(super) fn follow(session: &Session, command: &mut Command) {
                 words::path(path),
                 words::path(&fastlog)
             );
-            tell(&session.err.folded(&note));
+            tell(&terminal.err.folded(&note));
         }
         *path = fastlog;
     }

@@ -1,7 +1,7 @@
 //! What people type before they read the help works, or leads to the right command in one step.
 
 #[expect(dead_code, reason = "only the tables that name commands, flags and values are checked")]
-#[path = "../../src/commands/arguments/guess/vocabulary.rs"]
+#[path = "../../src/line/guess/vocabulary.rs"]
 mod vocabulary;
 
 use std::process::Command;

@@ -6,9 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
+use raftlog::exit::Exit;
 use raftlog::fastlog::policy::{Ack, Flush, Loss, Promise, QUEUE_ENTRIES, Strategy};
 use raftlog::model::Durability;
-use raftlog::report::Exit;
 use raftlog::store::open::{reads, target_profile};
 use raftlog::store::{Format, Owner, SinkOptions};
 
@@ -297,7 +297,7 @@ fn shell_words(line: &str) -> Vec<String> {
 #[test]
 fn every_command_in_the_pages_and_in_help_parses() {
     let mut pages = pages();
-    let examples = "src/commands/examples.txt";
+    let examples = "src/line/examples.txt";
     pages.push((examples.into(), page(examples).replace("\\\n", "")));
     let members = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(&members, "version = 1\n").expect("a file");
@@ -354,7 +354,7 @@ fn command_lines(text: &str) -> Vec<&str> {
 /// In an interactive zsh, `#` begins no comment. Words without it are arguments in every shell.
 #[test]
 fn no_command_line_ends_with_a_comment_or_a_description() {
-    let (pages, help) = (pages(), page("src/commands/examples.txt"));
+    let (pages, help) = (pages(), page("src/line/examples.txt"));
     let in_pages = pages.iter().flat_map(|(_, text)| command_lines(text));
     let lines: Vec<&str> = in_pages.chain(help.lines()).map(str::trim).collect();
     assert!(lines.len() > 300, "{}", lines.len());

@@ -50,7 +50,7 @@ fn the_next_command_runs_whatever_a_file_is_called() {
 #[test]
 fn every_example_passes_the_same_arguments_in_each_shell() {
     let pages = markdown_in("docs").into_iter().chain(markdown_in("docs/guides"));
-    let mut text = include_str!("../../src/commands/examples.txt").to_owned();
+    let mut text = include_str!("../../src/line/examples.txt").to_owned();
     for page in pages.chain(["README.md".to_owned()]) {
         text.extend(["bash", "text", "console"].into_iter().flat_map(|it| blocks(&page, it)));
     }

@@ -10,7 +10,7 @@ use raftlog::store::servers;
 use super::{code, libraries, root, sources};
 
 /// The path and the code of each file of the program, without the views for earlier releases.
-static ALL_CODE: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
+pub(super) static ALL_CODE: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let dirs = libraries().into_iter().chain(["src".to_owned()]);
     let files = dirs.flat_map(|dir| {
         code(&dir).into_iter().map(move |(path, text)| (format!("{dir}/{path}"), text))
@@ -21,7 +21,10 @@ static ALL_CODE: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
 });
 
 /// Each of `wanted` that a chosen file has at the beginning of a word, with that file.
-fn uses(is_chosen: impl Fn(&str) -> bool, wanted: &[impl AsRef<str>]) -> BTreeSet<String> {
+pub(super) fn uses(
+    is_chosen: impl Fn(&str) -> bool,
+    wanted: &[impl AsRef<str>],
+) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for (path, text) in ALL_CODE.iter().filter(|(path, _)| is_chosen(path)) {
         for word in wanted.iter().map(AsRef::as_ref) {
@@ -37,17 +40,15 @@ fn uses(is_chosen: impl Fn(&str) -> bool, wanted: &[impl AsRef<str>]) -> BTreeSe
     found
 }
 
-const NONE: BTreeSet<String> = BTreeSet::new();
+pub(super) const NONE: BTreeSet<String> = BTreeSet::new();
 
 fn is_above_engine(path: &str) -> bool {
-    ["crates/store", "crates/jobs/", "src/ui/", "src/commands/"]
-        .iter()
-        .any(|dir| path.starts_with(dir))
+    ["crates/store", "crates/jobs/", "src/"].iter().any(|dir| path.starts_with(dir))
 }
 
 #[test]
 fn a_remedy_travels_in_its_finding() {
-    let side_table = ["Remedies", "StoreView", "remedy_for(", "for_error(", "detect("];
+    let side_table = ["StoreView", "remedy_for(", "for_error(", "detect("];
     let views = [
         "&Opened",
         "<Opened",
@@ -97,7 +98,9 @@ fn no_library_puts_advice_into_a_finding() {
     let is_library = |path: &str| is_above_engine(path) && path.starts_with("crates/");
     // Steps, refusals of a command, and the text in a placeholder are no findings.
     let has_no_findings = |path: &str| {
-        path.contains("/runbook/")
+        ["runbook", "advice", "failure", "session", "recover", "operations"]
+            .iter()
+            .any(|module| path.starts_with(&format!("crates/jobs/src/{module}/")))
             || ["procedures.rs", "dqlite/mod.rs", "compare/recover.rs", "new_store/placeholder.rs"]
                 .iter()
                 .any(|end| path.ends_with(end))
@@ -108,7 +111,8 @@ fn no_library_puts_advice_into_a_finding() {
 #[test]
 fn every_remedy_has_words() {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).expect(path);
-    let (types, words) = (read("crates/model/src/remedy.rs"), read("src/ui/remedy.rs"));
+    let (types, words) =
+        (read("crates/model/src/remedy.rs"), read("crates/jobs/src/advice/remedy.rs"));
     let body = types.split_once("pub enum Remedy {").and_then(|(_, it)| it.split_once("\n}"));
     let lines = body.expect("its body").0.lines().filter_map(|line| line.strip_prefix("    "));
     let variants = lines.filter(|line| line.starts_with(char::is_uppercase));
@@ -178,7 +182,7 @@ fn few_sentences_outside_servers_name_one() {
         "crates/store/src/formats/rocksdb/layouts.rs: Nacos",
         "crates/store/src/formats/rocksdb/read.rs: Nacos",
         "crates/store/src/formats/unread.rs: Consul",
-        "src/ui/report/simulation.rs: Dkron",
+        "src/commands/simulate/report/mod.rs: Dkron",
     ];
     assert_eq!(found.into_iter().collect::<Vec<_>>(), examples);
 }

@@ -4,9 +4,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::model::Finding;
-use crate::store::{Format, Input, StoreFile, with_suffix};
-use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
+use raftlog_model::Finding;
+use raftlog_store::{Format, Input, StoreFile, with_suffix};
+use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of};
 
 /// Why a log must not be compacted.
 #[derive(Clone, Debug, PartialEq, Eq)]

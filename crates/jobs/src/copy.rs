@@ -1,12 +1,11 @@
 //! Steps that `migrate` and `repair` share: writing entries into a target in batches, and comparing
 //! the written target with the expected entries.
 
-use crate::event::Stopped;
-use crate::model::IoError;
-use crate::model::{Entry, EntryFields, GroupId};
-use crate::store::target::Sealed;
-use crate::store::{Entries, Located, LogSink, StoreError};
-use crate::vfs::check_memory;
+use raftlog_model::event::Stopped;
+use raftlog_model::{Entry, EntryFields, GroupId, IoError};
+use raftlog_store::target::Sealed;
+use raftlog_store::{Entries, Located, LogSink, StoreError};
+use raftlog_vfs::check_memory;
 
 /// A batch is written when its payloads and extensions reach this many bytes.
 const BATCH_BYTES: usize = 1 << 20;

@@ -7,14 +7,14 @@ mod renamed;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::model::remedy::{Precaution, Remedy};
-use crate::model::{Code, Finding, Severity};
-use crate::store::node_files::{IMMUTABLE_SNAPSHOTS, LOG_DIR, LOG_FILE, may_lead_to_node};
-use crate::store::place_of;
-use crate::store::servers::{Owner, all, owner_of_directory};
-use crate::store::target::{CHANGES_FOLDER, placeholder};
-use crate::vfs::os::{DeletedDescriptor, OsFs, deleted_descriptors};
-use crate::vfs::{FileKind, Fs, Metadata, OpenMode, Vfs, Writers, parent_of};
+use raftlog_model::remedy::{Precaution, Remedy};
+use raftlog_model::{Code, Finding, Severity};
+use raftlog_store::node_files::{IMMUTABLE_SNAPSHOTS, LOG_DIR, LOG_FILE, may_lead_to_node};
+use raftlog_store::place_of;
+use raftlog_store::servers::{Owner, all, owner_of_directory};
+use raftlog_store::target::{CHANGES_FOLDER, placeholder};
+use raftlog_vfs::os::{DeletedDescriptor, OsFs, deleted_descriptors};
+use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, Vfs, Writers, parent_of};
 
 /// Links may form a cycle.
 const LINKS_MAX: usize = 40;

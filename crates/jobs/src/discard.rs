@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftlog_model::GroupId;
+use raftlog_model::event::Observer;
+use raftlog_store::open::{kept_beside, kept_log};
+use raftlog_store::{OpenOptions, OpenStore};
+
 use crate::change::{self, Discarded, Node};
-use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::live;
-use crate::model::GroupId;
 use crate::node::watching;
-use crate::store::open::{kept_beside, kept_log};
-use crate::store::{OpenOptions, OpenStore};
 
 /// A `discard` as an operator asks for it.
 pub struct Request<'r> {

@@ -2,15 +2,16 @@
 
 use std::path::Path;
 
-use crate::event::Observer;
-use crate::model::remedy::{Loss, Procedure};
-use crate::model::{Code, Finding, Remedy, Severity};
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Loss, Procedure};
+use raftlog_model::{Code, Finding, Remedy, Severity};
+use raftlog_store::embedded::StoreKind;
+use raftlog_store::open::app_files::{check_redb_pages, has_moved_on, kind_of_store, states_of};
+use raftlog_store::redb::RedbStore;
+use raftlog_store::{Input, Level, RedbSchema, Store, StoreError, place_of};
+use raftlog_vfs::Fs;
+
 use crate::state_store::with_progress;
-use crate::store::embedded::StoreKind;
-use crate::store::open::app_files::{check_redb_pages, has_moved_on, kind_of_store, states_of};
-use crate::store::redb::RedbStore;
-use crate::store::{Input, Level, RedbSchema, Store, StoreError, place_of};
-use crate::vfs::Fs;
 
 /// A warning if the imported store of the FastLog `log` is damaged, and a note if it is gone or another node's.
 pub(crate) fn check(

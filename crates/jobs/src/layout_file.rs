@@ -1,12 +1,12 @@
 //! Finds the layout that the user has given, or that a program has stored in its FastLog.
 
-use crate::model::{GroupId, LogState};
-use crate::store::embedded::{Answers, GroupLayout};
-use crate::store::redb::described::{ConfirmedLayout, LogLayout, settle_vote};
-use crate::store::redb::other_tables::LAYOUT_KEY;
-use crate::store::{Format, OpenOptions, Store};
+use raftlog_model::{GroupId, LogState};
+use raftlog_store::embedded::{Answers, GroupLayout};
+use raftlog_store::redb::described::{ConfirmedLayout, LogLayout, settle_vote};
+use raftlog_store::redb::other_tables::LAYOUT_KEY;
+use raftlog_store::{Format, OpenOptions, Store};
 
-pub use crate::store::redb::described::layout_text::{BYTES_MAX, in_line, parse};
+pub use raftlog_store::redb::described::layout_text::{BYTES_MAX, in_line, parse};
 
 /// The layout file that the operator has given to a converted group, or else that of its program.
 pub fn text_in(state: &LogState) -> Option<Vec<u8>> {
@@ -61,4 +61,9 @@ pub fn options_for_comparison(
         (needs_layout && shared != *options).then(|| shared.clone())
     };
     stores.iter().map(for_store).collect()
+}
+
+/// `options` for a command that needs decoded entries. See [`LogLayout::preferring_named`].
+pub fn decoding(options: OpenOptions) -> OpenOptions {
+    OpenOptions { redb: LogLayout::preferring_named(options.redb), ..options }
 }

@@ -1,6 +1,8 @@
 //! The work behind the commands of `raftlog`, without its command line. A caller gets the same
-//! decisions as an operator; results are values, and remedies are [`model::Remedy`]s.
+//! decisions as an operator; results, refusals and steps are values. [`operations`] has one
+//! function for each command, and the other modules have the jobs that these call.
 
+pub mod advice;
 #[doc(hidden)]
 pub mod archive;
 pub mod assess;
@@ -18,6 +20,8 @@ pub mod deleted_files;
 #[doc(hidden)]
 pub mod discard;
 pub mod dual;
+pub mod exit;
+pub mod failure;
 #[doc(hidden)]
 pub mod gate;
 #[doc(hidden)]
@@ -33,17 +37,20 @@ pub mod live;
 pub mod migrate;
 #[doc(hidden)]
 pub mod node;
-#[doc(hidden)]
-pub mod plan;
+pub mod operations;
+pub mod recover;
 mod rehearsal;
 pub mod repair;
 pub mod rewind;
 #[doc(hidden)]
 pub mod runbook;
+pub mod session;
 #[doc(hidden)]
 pub mod source;
 mod state_store;
 pub mod verify;
+#[doc(hidden)]
+pub mod words;
 
 #[doc(no_inline)]
 pub use raftlog_fastlog as fastlog;

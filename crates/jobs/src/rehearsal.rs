@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::vfs::{FileKind, Fs};
+use raftlog_vfs::{FileKind, Fs};
 
 /// For a state, and again for the entries.
 pub(crate) const SOURCE_BYTES_MAX: u64 = 64 << 20;

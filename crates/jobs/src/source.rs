@@ -4,17 +4,18 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::Remedy;
+use raftlog_model::event::Observer;
+use raftlog_store::journal::resolved;
+use raftlog_store::open::app_files::{app_files_at, is_same_place};
+use raftlog_store::open::recognise;
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Found, Level, OpenError, OpenOptions};
+use raftlog_vfs::{Clock, Fs, parent_of};
+
 use crate::backup::{self, Innermost, Mounted};
-use crate::event::Observer;
 use crate::live;
-use crate::model::Remedy;
 use crate::state_store::LiveCopy;
-use crate::store::journal::resolved;
-use crate::store::open::app_files::{app_files_at, is_same_place};
-use crate::store::open::recognise;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Found, Level, OpenError, OpenOptions};
-use crate::vfs::{Clock, Fs, parent_of};
 
 /// The FastLog for which the placeholder at `path` stands. `None` if `path` is no placeholder, if a
 /// change is unfinished, or if the FastLog is missing or may be another node's.

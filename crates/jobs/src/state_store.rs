@@ -8,19 +8,20 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::event::{Meter, Observer, Phase};
-use crate::live;
-use crate::model::remedy::{Loss, Procedure};
-use crate::model::{Code, Finding, LogState, Remedy, Severity};
-use crate::store::embedded::StoreKind;
-use crate::store::node_files::is_reserved;
-use crate::store::open::app_files::{
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::remedy::{Loss, Procedure};
+use raftlog_model::{Code, Finding, LogState, Remedy, Severity};
+use raftlog_store::embedded::StoreKind;
+use raftlog_store::node_files::is_reserved;
+use raftlog_store::open::app_files::{
     AppFiles, OldState, Resemblance, StateCheck, StateFault, StateStore, has_moved_on,
     kind_of_store, purged_up_to, states_of,
 };
-use crate::store::redb::other_tables::Progress;
-use crate::store::{Input, Level, Store, StoreError, place_of};
-use crate::vfs::{Fs, LockState, parent_of};
+use raftlog_store::redb::other_tables::Progress;
+use raftlog_store::{Input, Level, Store, StoreError, place_of};
+use raftlog_vfs::{Fs, LockState, parent_of};
+
+use crate::live;
 
 const HAS_OTHER_TABLES: &str = "has none of the tables that the conversion moved to it";
 

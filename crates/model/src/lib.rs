@@ -27,6 +27,7 @@ mod selection;
 mod shared;
 mod sorting;
 mod state;
+mod verb;
 
 pub use code::{Code, Severity};
 pub use difference::{EntryFields, Field, StateDifference, StateFields};
@@ -55,3 +56,4 @@ pub use sorting::SharedSort;
 pub use state::{
     ByteOrder, Candidate, HardState, LogState, SnapshotNote, StableMap, StableValue, Vote,
 };
+pub use verb::{Live, Verb};

@@ -4,6 +4,8 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use crate::Verb;
+
 use crate::change::{Action, Losses};
 use crate::remedy::{Loss, Lost, Remedy};
 
@@ -37,16 +39,32 @@ pub struct Procedure {
 pub struct ProcedureStep {
     /// What to do, or under which condition.
     pub say: Option<String>,
-    /// The pieces of the command, with nothing between them. Empty if the step needs a person.
+    /// The words of the command. Empty if the step needs a person.
     pub command: Vec<Word>,
 }
 
-/// A piece of a command. Names for new files are chosen when the command is shown.
+/// A word of a command, before any quoting. Names for new files are chosen when the command is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Word {
-    /// Text for the shell, already quoted.
-    Shell(String),
+    /// Begins a command of raftlog. Its arguments follow, up to the next [`Word::Shell`].
+    Raftlog(Verb),
+    /// A flag of raftlog without a value, and without its dashes.
+    Switch(&'static str),
+    /// A flag of raftlog, without its dashes. The next word is its value.
+    Flag(&'static str),
+    /// Fixed text for the shell: the name and the flags of another program, or an operator.
+    Shell(&'static str),
+    /// Joins its neighbours without a space. After a [`Word::Flag`], it stands for `=`.
+    Glue,
+    /// A path.
+    Path(PathBuf),
+    /// Any other argument.
+    Text(String),
+    /// A name in capitals, which the operator has to replace.
+    Blank(&'static str),
+    /// A variable of the shell, which the operator has to set.
+    Variable(&'static str),
     /// A free name that is this path with this suffix.
     Unused(PathBuf, &'static str),
     /// A free name for a directory outside the node, for what is moved away.
@@ -150,7 +168,12 @@ impl From<Procedure> for Remedy {
 
 impl Word {
     #[doc(hidden)]
-    pub fn shell(text: impl fmt::Display) -> Word {
-        Word::Shell(text.to_string())
+    pub fn text(text: impl fmt::Display) -> Word {
+        Word::Text(text.to_string())
+    }
+
+    #[doc(hidden)]
+    pub fn path(path: impl Into<PathBuf>) -> Word {
+        Word::Path(path.into())
     }
 }

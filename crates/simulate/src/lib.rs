@@ -33,7 +33,7 @@ mod raft_fastlog;
 mod real_speed;
 mod recording;
 mod replay;
-mod run;
+pub mod run;
 #[cfg(test)]
 mod selfcheck;
 mod shape;

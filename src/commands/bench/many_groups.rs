@@ -2,19 +2,23 @@
 
 use std::sync::Arc;
 
+use raftlog_bench::ageing::Measurements;
+use raftlog_bench::cell::Engine;
+use raftlog_bench::choice::SECONDS;
+use raftlog_bench::many_groups::{ENGINES, ManyGroups, ManyGroupsRow, VALUE};
+use raftlog_bench::{BenchResult, Spread};
+use raftlog_jobs::failure::Result;
+use raftlog_jobs::session::{Answer, Session};
+use raftlog_jobs::words;
+use raftlog_vfs::Clock;
+use raftlog_vfs::os::OsClock;
+
 use super::{Bench, check_built_in, describe_machine};
-use crate::bench::ageing::Measurements;
-use crate::bench::cell::Engine;
-use crate::bench::choice::SECONDS;
-use crate::bench::many_groups::{ENGINES, ManyGroups, ManyGroupsRow, VALUE};
-use crate::bench::{BenchResult, Spread};
-use crate::ui::errors;
-use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::report::table::Grid;
-use crate::ui::report::{Paint, measured, words};
-use crate::ui::session::{Answer, Session};
-use crate::vfs::Clock;
-use crate::vfs::os::OsClock;
+use crate::commands::bench::failure::for_bench;
+use crate::commands::bench::report;
+use crate::terminal::style::Paint;
+use crate::terminal::table::Grid;
+use crate::terminal::wrapping::wrap;
 
 const LEGEND: &str = "A pass is one synced entry for each group. limit: one write and one sync for \
     each pass. callbacks: submits a group's next entry when the callback of its previous entry has \
@@ -43,31 +47,30 @@ pub(super) fn measure(
     let mut rows = Vec::new();
     let ended = workload.run(&mut session.watch(), &mut rows);
     if !rows.is_empty() {
-        answer.text = text(&result, &rows, session.out);
         answer.result = Some(Measurements { result, many_groups: rows, ..Measurements::default() });
     }
-    ended.map_err(|error| errors::for_bench(error, &session.context(dir)))
+    ended.map_err(|error| for_bench(error, &session.context(dir)))
 }
 
 /// The engines that `--engine` names, or by default all that are built in and take part.
 fn chosen_engines(named: &[Engine]) -> Result<Vec<Engine>> {
     if let Some(engine) = named.iter().find(|engine| !ENGINES.contains(engine)) {
         let message = format!("--many-groups does not measure {}", engine.as_str());
-        return Err(Failure::new(Kind::Usage, message).hint("raftlog bench --help"));
+        return Err(super::usage_failure(message));
     }
     check_built_in(named)?;
     let is_chosen = |engine: &Engine| named.is_empty() || named.contains(engine);
     Ok(ENGINES.into_iter().filter(|engine| engine.is_built_in()).filter(is_chosen).collect())
 }
 
-fn text(result: &BenchResult, rows: &[ManyGroupsRow], paint: Paint) -> String {
+pub(super) fn text(result: &BenchResult, rows: &[ManyGroupsRow], paint: Paint) -> String {
     // The verbose form would add a verdict that does not count these rows.
     let mut brief = paint;
     brief.is_brief = true;
-    let machine = measured::text(result, brief);
+    let machine = report::text(result, brief);
     let heading = format!("one thread, many groups: level 1, entries of {} B", VALUE.0);
     let table = table(rows, !paint.is_brief).render(paint, "");
-    let legend = words::wrap(LEGEND, Some(LEGEND_COLUMNS)).join("\n");
+    let legend = wrap(LEGEND, Some(LEGEND_COLUMNS)).join("\n");
     format!("{machine}\n{}\n{table}\n{legend}\n", paint.strong(heading))
 }
 
@@ -82,7 +85,7 @@ fn table(rows: &[ManyGroupsRow], shows_targets: bool) -> Grid {
         let subject = format!("{}, {} groups", row.operation, row.groups);
         let mut cells = vec![
             if subject == previous { String::new() } else { subject.clone() },
-            measured::engine_and_age(row.engine, row.aged),
+            report::engine_and_age(row.engine, row.aged),
             words::grouped(row.ops_per_s.median.round() as u64),
             or_dash(row.ratio_to_limit.map(with_range)),
             format!("{:.2}", row.syncs_per_pass.median),

@@ -1,30 +1,28 @@
 //! Prints the jobs of a node as the JSON array that its server restores.
 
+use raftlog_jobs::exit::Exit;
+use raftlog_jobs::failure::Result;
+use raftlog_jobs::keys::{Doubt, JobList, KeySources};
+use raftlog_jobs::operations::keys::for_keys;
+use raftlog_jobs::session::Session;
+use raftlog_jobs::words;
+use raftlog_store::servers::state_machine::StateMachine;
+
 use crate::commands::export::{Export, no_match};
-use crate::keys::{Doubt, JobList, KeySources};
-use crate::store::servers::state_machine::StateMachine;
-use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::keys::for_keys;
-use crate::ui::report::keys::escaped;
-use crate::ui::report::output::tell;
-use crate::ui::report::{Exit, document, words};
-use crate::ui::session::{Session, write_out};
+use crate::terminal::Terminal;
+use crate::terminal::envelope::document;
+use crate::terminal::keys::escaped;
+use crate::terminal::output::tell;
+use crate::terminal::report::write_out;
 
 pub(super) fn run(
     session: &Session,
+    terminal: &Terminal,
     arguments: &Export,
     opened: KeySources,
     machine: &StateMachine,
 ) -> Result<Exit> {
     let path = &arguments.node;
-    if arguments.is_script() || !arguments.namespace.is_empty() {
-        let message = format!(
-            "{}: jobs are exported only as JSON, and have no namespaces",
-            words::path(path)
-        );
-        return Err(Failure::new(Kind::Unsupported, message)
-            .command(session.context(path).on_path("export")));
-    }
     let failed = |error| for_keys(session, path, error);
     let opened = opened.for_job_list().map_err(failed)?;
     let state = opened.read(&mut session.watch()).map_err(failed)?;
@@ -51,8 +49,8 @@ pub(super) fn run(
                  `raftlog get` prints it, to /v1/jobs\n";
     }
     text.extend(state.notes.iter().map(|it| line("note:", it)));
-    if !session.flags.messages.quiet || exit != Exit::Ok {
-        tell(&session.err.folded(&text));
+    if !terminal.messages.quiet || exit != Exit::Ok {
+        tell(&terminal.err.folded(&text));
     }
-    Ok(session.exit_after(written, exit))
+    Ok(terminal.exit_after(written, exit))
 }

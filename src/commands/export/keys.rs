@@ -2,20 +2,24 @@
 
 use std::ops::ControlFlow;
 
+use raftlog_jobs::exit::Exit;
+use raftlog_jobs::failure::{Failure, Kind, Result};
+use raftlog_jobs::keys::{Doubt, Form, KeySources, LeftOut, Restoration, Restored};
+use raftlog_jobs::operations::keys as job;
+use raftlog_jobs::operations::keys::{before_deletion, for_keys};
+use raftlog_jobs::session::Session;
+use raftlog_jobs::words;
+use raftlog_store::servers::keys::Restore;
+
 use crate::commands::export::{Export, no_match};
-use crate::keys::{Doubt, Form, KeySources, LeftOut, Restoration, Restored};
-use crate::store::servers::keys::Restore;
-use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::keys::{at_moment, before_deletion, for_keys};
-use crate::ui::report::escapes::escaped_json;
-use crate::ui::report::keys::{NAMED_MAX, Uncertainties, escaped, hints};
-use crate::ui::report::output::tell;
-use crate::ui::report::{Exit, Output, words};
-use crate::ui::session::Session;
-use crate::ui::step::Step;
+use crate::terminal::escapes::escaped_json;
+use crate::terminal::keys::{NAMED_MAX, Uncertainties, escaped, hints};
+use crate::terminal::output::{Output, tell};
+use crate::terminal::{Terminal, steps};
 
 pub(super) fn run(
     session: &Session,
+    terminal: &Terminal,
     arguments: &Export,
     opened: &KeySources,
     restore: &'static Restore,
@@ -68,8 +72,8 @@ pub(super) fn run(
     if misses_selection && restored.left_out.is_empty() {
         text.push_str(no_match(&state));
     }
-    text.push_str(&left_out(&restored, form, session.flags.messages.verbose));
-    let mut unmarked = Uncertainties::new(session.flags.messages.verbose);
+    text.push_str(&left_out(&restored, form, terminal.messages.verbose));
+    let mut unmarked = Uncertainties::new(terminal.messages.verbose);
     if form == Form::Json && !state.doubts.is_empty() {
         let named = state.each(&mut session.watch(), &mut |key, record| {
             if record.doubt == Some(Doubt::GAP) && restoration.includes(key) {
@@ -96,19 +100,21 @@ pub(super) fn run(
         ));
     }
     if has_selection {
-        text.extend(before_deletion(&context, &state).map(|it| it.lines("next:", session.err)));
+        text.extend(
+            before_deletion(&context, &state).map(|it| steps::lines(&it, "next:", terminal.err)),
+        );
     }
     if let Some(begins) = half_done.iter().map(|it| it.begins).min() {
-        let earlier = Step::both(
-            "export the state before the deletion",
-            at_moment(&context, &format!("--before {begins}")),
-        );
-        text.push_str(&earlier.lines("next:", session.err));
+        text.push_str(&steps::lines(
+            &job::step_before_deletion(&context, begins),
+            "next:",
+            terminal.err,
+        ));
     }
-    if !session.flags.messages.quiet || exit != Exit::Ok {
+    if !terminal.messages.quiet || exit != Exit::Ok {
         tell(&text);
     }
-    Ok(session.exit_after(written, exit))
+    Ok(terminal.exit_after(written, exit))
 }
 
 fn left_out(restored: &Restored, form: Form, names_all: bool) -> String {

@@ -2,15 +2,17 @@
 
 use std::ops::ControlFlow;
 
-use crate::inspect::{self, EntryQuery, Streamed};
-use crate::keys::Content;
-use crate::model::{Finding, Findings, GroupId, LogIndex, Selection};
-use crate::store::{Format, Level, OpenStore};
-use crate::ui::extent;
-use crate::ui::location;
-use crate::ui::quote::quoted;
-use crate::ui::report::{Paint, words};
-use crate::ui::step::Step;
+use raftlog_jobs::advice::Locations;
+use raftlog_jobs::inspect::{self, EntryQuery, Streamed};
+use raftlog_jobs::keys::Content;
+use raftlog_jobs::operations::extent;
+use raftlog_jobs::operations::inspect::step_to_get;
+use raftlog_jobs::words;
+use raftlog_model::{Finding, Findings, GroupId, LogIndex, Selection};
+use raftlog_store::{Format, Level, OpenStore, quoted};
+
+use crate::terminal::steps;
+use crate::terminal::style::Paint;
 
 /// The notes printed after a search: that some entries were not searchable.
 pub fn search_notes(streamed: &Streamed) -> String {
@@ -55,7 +57,7 @@ pub fn may_lack_entries(
     // from a compaction.
     let state = store.state(&query.group.clone().unwrap_or_default()).unwrap_or_default();
     let is_unexplained = store.format() == Format::Redb && state.covered_id().is_none();
-    if !is_unexplained || beginning_note(opened, query).is_empty() {
+    if !is_unexplained || beginning_note(opened, query, &Locations::default()).is_empty() {
         return false;
     }
     let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(()));
@@ -162,7 +164,7 @@ pub fn deletion_note(opened: &OpenStore, query: &EntryQuery, last: Option<LogInd
 }
 
 /// The note after a search of a log that does not begin with the first entry.
-pub fn beginning_note(opened: &OpenStore, query: &EntryQuery) -> String {
+pub fn beginning_note(opened: &OpenStore, query: &EntryQuery, locations: &Locations) -> String {
     let state = opened.store.state(&query.group.clone().unwrap_or_default()).unwrap_or_default();
     let has_snapshot = opened.snapshots.as_ref().is_some_and(|all| !all.list().is_empty())
         || state.covered_id().is_some();
@@ -178,12 +180,12 @@ pub fn beginning_note(opened: &OpenStore, query: &EntryQuery) -> String {
         .and_then(|it| it.operation.keys)
         .is_some_and(|it| it.content == Content::Values);
     let node = &opened.description.path;
-    let get = query.filter.key.as_ref().filter(|_| has_values && node.is_dir()).map(|key| {
-        let get = format!("{} -- {}", location::command("get", node, ""), quoted(key.as_ref()));
-        Step::both("to print the current value of the key", get)
-            .escaped()
-            .lines("note:", Paint::PLAIN)
-    });
+    let get = query
+        .filter
+        .key
+        .as_ref()
+        .filter(|_| has_values && node.is_dir())
+        .map(|key| steps::lines(&step_to_get(node, key, locations), "note:", Paint::PLAIN));
     format!(
         "note: the log {begins}; older writes are only in a snapshot\n{}",
         get.unwrap_or_default()

@@ -1,30 +1,13 @@
-//! `recover` for an application whose groups live on different nodes: every survivor keeps its data.
+//! The text of `recover` for an application whose groups live on different nodes: every survivor keeps its data.
 
-use crate::compare::nodes::{Comparison, ShardedRecovery};
-use crate::compare::recover::Plan;
-use crate::ui::nodes::{Given, Located};
-use crate::ui::plan::ClusterPlan;
-use crate::ui::report::{Exit, Paint, words};
-use crate::ui::session::Answer;
-use crate::ui::step::Step;
+use raftlog_jobs::advice::Step;
+use raftlog_jobs::compare::nodes::ShardedRecovery;
+use raftlog_jobs::words;
 
-pub(super) fn report(
-    recovery: &ShardedRecovery,
-    comparison: &Comparison,
-    nodes: &[Given],
-    answer: &mut Answer<Located<Plan>>,
-    paint: Paint,
-) {
-    let may_lose_writes = !recovery.without_quorum.is_empty() || !recovery.without_copy.is_empty();
-    answer.exit =
-        if may_lose_writes || !recovery.empty.is_empty() { Exit::Warnings } else { Exit::Ok };
-    answer.is_plan = true;
-    answer.text = text(recovery, paint);
-    let located = Located::new(Plan::of_shards(recovery), comparison.status(), nodes, Vec::new());
-    answer.result = Some(Located { plan: Some(ClusterPlan::of_shards(recovery)), ..located });
-}
+use crate::terminal::steps;
+use crate::terminal::style::Paint;
 
-fn text(recovery: &ShardedRecovery, paint: Paint) -> String {
+pub fn text(recovery: &ShardedRecovery, paint: Paint) -> String {
     let list = |names: &[String]| words::escaped_except_backslashes(&names.join(", "));
     let groups = |names: &[String]| words::count(names.len() as u64, "group", "groups");
     let mut text = format!(
@@ -56,7 +39,10 @@ fn text(recovery: &ShardedRecovery, paint: Paint) -> String {
     let mut text = paint.folded(&text);
     for (number, step) in (1..).zip(&recovery.steps) {
         let label = format!("{number}. ");
-        text += &format!("{label}{}\n", Step::say(step).escaped().indented(label.len(), paint));
+        text += &format!(
+            "{label}{}\n",
+            steps::indented(&Step::say(step).escaped(), label.len(), paint)
+        );
     }
     text
 }

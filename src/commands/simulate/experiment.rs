@@ -2,25 +2,28 @@
 
 use std::path::Path;
 
+use raftlog_jobs::advice::Invocation;
+use raftlog_jobs::advice::names::new_path;
+use raftlog_jobs::failure::{Failure, Kind, Result, for_io, for_target};
+use raftlog_jobs::session::Session;
+use raftlog_simulate::experiment::{Error, Experiment, ExperimentResult, Load};
+use raftlog_simulate::{Mode, Options};
+use raftlog_store::target::PartialTarget;
+
 use super::Simulate;
-use crate::simulate::experiment::{Error, Experiment, ExperimentResult, Load};
-use crate::simulate::{Mode, Options};
-use crate::store::target::PartialTarget;
-use crate::ui::errors;
-use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::quote::new_path;
-use crate::ui::session::Session;
+use crate::terminal::Terminal;
 
 /// Returns `None` after a signal. The directory of `--keep` is either complete or absent.
 pub fn run(
     session: &Session,
+    terminal: &Terminal,
     arguments: &Simulate,
     options: &Options,
     modes: &[Mode],
     load: Load,
 ) -> Result<Option<ExperimentResult>> {
     let dir = arguments.keep.as_deref().unwrap_or(Path::new(""));
-    let failed = |error| errors::for_target(error, session, dir);
+    let failed = |error| for_target(error, &session.context(dir));
     let mut partial = None;
     if arguments.keep.is_some() {
         let replace_partial = true;
@@ -32,10 +35,10 @@ pub fn run(
     }
     let mut experiment = Experiment::new(options.engine, options.disk, &load);
     experiment.keep = partial.as_ref().map(|partial| (session.fs.as_vfs(), partial.path()));
-    let result = match experiment.run(modes, &|| session.interruption.exit().is_some()) {
+    let result = match experiment.run(modes, &|| terminal.interruption.exit().is_some()) {
         Ok(result) => result,
         Err(Error::Stopped) => return Ok(None),
-        Err(Error::Keep(error)) => return Err(errors::for_io(&error, &session.context(dir))),
+        Err(Error::Keep(error)) => return Err(for_io(&error, &session.context(dir))),
         Err(error) => return Err(Failure::new(Kind::Internal, error.to_string())),
     };
     if let Some(partial) = partial {
@@ -46,7 +49,7 @@ pub fn run(
 }
 
 /// This command with `--keep`, and without the report that it has already written.
-pub fn keep_command(session: &Session) -> String {
-    let context = session.context(Path::new("")).without(&["report"]);
-    context.rerun_with(&format!("--keep {}", new_path(Path::new("crashed"), "")))
+pub fn keep_command(session: &Session) -> Invocation {
+    let again = session.context(Path::new("")).again().without(&["report"]);
+    again.flag("keep", new_path(Path::new("crashed"), ""))
 }

@@ -6,21 +6,22 @@ use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::backup::{self, BackupOptions, Compression, Destination, RestoreOptions};
-use crate::event::Unobserved;
-use crate::fastlog::format::GroupNo;
-use crate::fastlog::{self, AppliedAndSynced, ArchiveDir, Batch, FastLog, Stepping};
-use crate::migrate::{self, ACCEPTABLE, LossName, RealTargets};
-use crate::model::{Entry, EntryKind, GroupId, HardState, LogId, LogIndex, LogState, Term};
-use crate::simulate::{TargetJob, save_image};
-use crate::store::open::create_sink;
-use crate::store::target::Target;
-use crate::store::{
+use raftlog_fastlog as fastlog;
+use raftlog_fastlog::format::GroupNo;
+use raftlog_fastlog::{AppliedAndSynced, ArchiveDir, Batch, FastLog, Stepping};
+use raftlog_jobs::backup::{self, BackupOptions, Compression, Destination, RestoreOptions};
+use raftlog_jobs::migrate::{self, ACCEPTABLE, LossName, RealTargets};
+use raftlog_jobs::{repair, rewind};
+use raftlog_model::event::Unobserved;
+use raftlog_model::{Entry, EntryKind, GroupId, HardState, LogId, LogIndex, LogState, Term};
+use raftlog_simulate::{TargetJob, save_image};
+use raftlog_store::open::create_sink;
+use raftlog_store::target::Target;
+use raftlog_store::{
     DamagedStore, Format, OpenOptions, OpenStore, RedbSchema, SinkOptions, unwatched,
 };
-use crate::vfs::sim::{SimClock, SimFs};
-use crate::vfs::{Fs, OpenMode, Vfs, parent_of, read_exact_at};
-use crate::{repair, rewind};
+use raftlog_vfs::sim::{SimClock, SimFs};
+use raftlog_vfs::{Fs, OpenMode, Vfs, parent_of, read_exact_at};
 
 /// The FastLog that exists when a job begins.
 const LOG: &str = "/log";

@@ -6,18 +6,20 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 
+use raftlog_jobs::exit::Exit;
+use raftlog_jobs::failure::{Failure, Kind, Result, for_io};
+use raftlog_jobs::session::Session;
+use raftlog_model::IoError;
+use raftlog_model::event::{Event, Observer, Phase};
+use raftlog_simulate::process::{self, ChildMessage as Message, Round, Rounds, Task};
+use raftlog_simulate::{Options, Outcome, Simulated};
+use raftlog_store::quoted_path;
+use raftlog_vfs::Clock;
+use raftlog_vfs::os::{OsClock, OsFs};
+
 use super::Done;
-use crate::event::{Event, Observer, Phase};
-use crate::model::IoError;
-use crate::simulate::process::{self, ChildMessage as Message, Round, Rounds, Task};
-use crate::simulate::{Options, Outcome, Simulated};
-use crate::ui::errors;
-use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::quote::quoted_path;
-use crate::ui::report::{Exit, simulation};
-use crate::ui::session::Session;
-use crate::vfs::Clock;
-use crate::vfs::os::{OsClock, OsFs};
+use crate::commands::simulate::report;
+use crate::terminal::Terminal;
 
 /// The child's entry point. Writes to the log in `dir` until the process is killed. `from` is the
 /// number of operations that the log already holds.
@@ -33,7 +35,13 @@ pub(super) fn run_child(options: &Options, dir: &Path, from: usize) -> Result<Ex
 }
 
 /// Kills `count` children, one after the other, and checks the log after each kill.
-pub(super) fn run(session: &Session, options: &Options, count: u64, dir: &Path) -> Result<Done> {
+pub(super) fn run(
+    session: &Session,
+    terminal: &Terminal,
+    options: &Options,
+    count: u64,
+    dir: &Path,
+) -> Result<Done> {
     ensure_empty(session, dir)?;
     let mut rounds = Rounds::new(options.modes.clone(), options.seed);
     let phase = Phase::Killing;
@@ -45,7 +53,7 @@ pub(super) fn run(session: &Session, options: &Options, count: u64, dir: &Path) 
     while done < count {
         let round = rounds.next_round();
         let ended = start_and_kill(session, &round, dir);
-        let messages = match ended.map_err(|error| errors::for_io(&error, &session.context(dir)))? {
+        let messages = match ended.map_err(|error| for_io(&error, &session.context(dir)))? {
             Ended::Killed(messages) => messages,
             Ended::ByItself(how) => {
                 rounds.ended_early(&round, &how);
@@ -65,10 +73,10 @@ pub(super) fn run(session: &Session, options: &Options, count: u64, dir: &Path) 
     let process_entries = Some(rounds.entries());
     let (result, findings) = rounds.finish();
     let result = Simulated::of_processes(options, result, complete);
-    let result = Simulated { elapsed_ms: session.elapsed_ms(), ..result };
+    let result = Simulated { elapsed_ms: terminal.elapsed_ms(), ..result };
     let outcome = Outcome { result, findings };
-    let text = simulation::processes(&outcome, process_entries, session.out);
-    let conclusions = simulation::Conclusions { process_entries, ..Default::default() };
+    let text = report::processes(&outcome, process_entries, terminal.out);
+    let conclusions = report::Conclusions { process_entries, ..Default::default() };
     Ok(Done { simulated: outcome.into(), conclusions, text })
 }
 

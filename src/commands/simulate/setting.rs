@@ -3,19 +3,20 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_fastlog as fastlog;
+use raftlog_jobs::advice::{Invocation, flags_of_schema};
+use raftlog_jobs::failure::{Failure, Kind, Result, for_io};
+use raftlog_jobs::session::Session;
+use raftlog_jobs::words;
+use raftlog_model::{GroupId, Verb};
+use raftlog_simulate::{DiskModel, Engine, Mode, Options, SpeedTest};
+use raftlog_store::servers::{Owner, owner_of_requests};
+use raftlog_store::{Format, OpenStore};
+use raftlog_vfs::os::OsClock;
+
 use super::Simulate;
-use crate::fastlog;
-use crate::model::GroupId;
-use crate::simulate::{DiskModel, Engine, Mode, Options, SpeedTest};
-use crate::store::servers::{Owner, owner_of_requests};
-use crate::store::{Format, OpenStore};
-use crate::ui::errors;
-use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::quote::quoted_path;
-use crate::ui::report::simulation::{Measured, Setting};
-use crate::ui::report::words;
-use crate::ui::session::Session;
-use crate::vfs::os::OsClock;
+use crate::commands::simulate::report::{Measured, Setting};
+use crate::terminal::Terminal;
 
 /// The server that wrote the log. Commands alone count only in a format that this server opens.
 fn server_of(opened: &OpenStore) -> Option<Owner> {
@@ -66,20 +67,32 @@ pub fn raft_fastlog_users(opened: &OpenStore) -> Option<&'static str> {
 }
 
 /// The command that simulates raft-fastlog with the same log, levels and disk, unless this one does.
-pub fn raft_fastlog_command(arguments: &Simulate, options: &Options) -> Option<String> {
-    let mut words = vec!["raftlog simulate".to_owned()];
-    words.extend(arguments.path.as_ref().and(options.source.clone()));
-    words.extend(arguments.live.live.then(|| "--live".to_owned()));
-    words.push("--engine raft-fastlog".to_owned());
-    words.extend(arguments.levels().iter().map(|level| format!("--durability {}", level.as_i8())));
-    words.extend(arguments.cluster.map(|nodes| format!("--cluster {nodes}")));
-    words.extend(arguments.rate.map(|rate| format!("--rate {rate}")));
-    match arguments.disk {
-        Some(disk) if disk == DiskModel::default() => {}
-        Some(disk) => words.push(format!("--disk {disk}")),
-        None => words.push(format!("--disk measured --dir {}", quoted_path(disk_dir(arguments)))),
+pub fn raft_fastlog_command(
+    session: &Session,
+    arguments: &Simulate,
+    options: &Options,
+) -> Option<Invocation> {
+    if options.engine == Engine::RaftFastlog {
+        return None;
     }
-    (options.engine != Engine::RaftFastlog).then(|| words.join(" "))
+    let mut command = Invocation::new(Verb::Simulate);
+    if let Some(path) = &arguments.path {
+        command = command.argument(path).flags(flags_of_schema(&session.redb));
+    }
+    let command = command
+        .switch_if(arguments.live.live, "live")
+        .flag("engine", "raft-fastlog")
+        .flag_for_each(
+            "durability",
+            arguments.levels().iter().map(|level| level.as_i8().to_string()),
+        )
+        .flag_for_each("cluster", arguments.cluster.map(|nodes| nodes.to_string()))
+        .flag_for_each("rate", arguments.rate.map(|rate| rate.to_string()));
+    Some(match arguments.disk {
+        Some(disk) if disk == DiskModel::default() => command,
+        Some(disk) => command.flag("disk", disk.to_string()),
+        None => command.flag("disk", "measured").flag("dir", disk_dir(arguments)),
+    })
 }
 
 /// Where `--disk measured` writes. The store's own directory is no default: it is only read.
@@ -90,6 +103,7 @@ pub fn disk_dir(arguments: &Simulate) -> &Path {
 /// Runs `modes` on the disk of [`disk_dir`].
 pub fn measure(
     session: &Session,
+    terminal: &Terminal,
     arguments: &Simulate,
     options: &Options,
     modes: &[Mode],
@@ -100,12 +114,12 @@ pub fn measure(
     let test = SpeedTest::new(fs, Arc::new(OsClock), setting.payload_bytes());
     let mut entries_per_s = Vec::new();
     for mode in modes {
-        if let Some(exit) = session.interruption.exit() {
+        if let Some(exit) = terminal.interruption.exit() {
             return Err(Failure::cancelled(Some(exit)));
         }
         let speed = test.entries_per_s(options.engine, mode, dir).map_err(|error| match error {
             fastlog::Error::Io(cause) | fastlog::Error::Poisoned { cause, .. } => {
-                errors::for_io(&cause, &session.context(dir))
+                for_io(&cause, &session.context(dir))
             }
             other => Failure::new(Kind::Io, format!("cannot measure in {}", words::path(dir)))
                 .cause(other)

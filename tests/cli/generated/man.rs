@@ -6,7 +6,7 @@ use std::io;
 use clap::{Arg, ArgAction, Command};
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, roman};
-use raftlog::report::Exit;
+use raftlog::exit::Exit;
 
 use super::trim_lines;
 

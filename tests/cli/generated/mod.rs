@@ -189,7 +189,7 @@ fn pages_show_the_values_of_flags_the_exit_codes_and_pages_that_exist() {
                 "--{long}: {options}"
             );
         }
-        for exit in raftlog::report::Exit::ALL {
+        for exit in raftlog::exit::Exit::ALL {
             assert!(exits.contains(&format!("\n{} ({})\n", exit.code(), exit.name())), "{exits}");
         }
         let related = Vec::from_iter(see_also.lines().filter_map(|line| line.split_once("(1)")));

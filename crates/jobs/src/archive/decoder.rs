@@ -2,8 +2,8 @@
 
 use std::io::{self, BufRead, Read};
 
-use crate::store::detect::Packing;
-use crate::vfs::check_memory;
+use raftlog_store::detect::Packing;
+use raftlog_vfs::check_memory;
 
 /// The largest window that zstd's own program writes, with `--long=31`. A decoder touches only as
 /// much of its window as it has decoded.

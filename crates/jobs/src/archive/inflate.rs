@@ -6,19 +6,19 @@
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read};
-use std::mem;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread;
+use std::{mem, thread};
+
+use raftlog_model::bytes::{first_nonzero, set_len};
+use raftlog_model::{Code, FaultKind, Finding, IoError, Place, Severity};
+use raftlog_store::detect::Packing;
 
 use crate::archive::decoder::Decoder;
 use crate::archive::{BLOCK_BYTES, Error, Sha, Sha256};
-use crate::model::bytes::{first_nonzero, set_len};
-use crate::model::{Code, FaultKind, Finding, IoError, Place, Severity};
-use crate::store::detect::Packing;
 
 const SOURCE_BUFFER_BYTES: usize = 256 << 10;
 

@@ -38,7 +38,7 @@ mod stream;
 mod unpack;
 mod zipped;
 
-use crate::model::{Finding, IoError};
+use raftlog_model::{Finding, IoError};
 
 pub(crate) use compress::Method;
 pub use digest::Digest;

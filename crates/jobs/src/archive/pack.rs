@@ -3,10 +3,11 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::IoError;
+
 use crate::archive::compress::{Compressor, Method, uncompressed};
 use crate::archive::header::{TAR_BLOCK_BYTES, header_of, link_headers, padded, sparse_headers};
 use crate::archive::{Error, Extent, Member};
-use crate::model::IoError;
 
 /// Two blocks of zeros end a tar stream.
 pub(super) const TAR_END: [u8; 1024] = [0; 1024];

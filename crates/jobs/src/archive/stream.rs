@@ -2,8 +2,9 @@
 
 use std::io::{self, Read, Write};
 
+use raftlog_vfs::VfsFile;
+
 use crate::archive::{Sha, Sha256};
-use crate::vfs::VfsFile;
 
 /// Reads a VFS file sequentially.
 pub struct FileReader {

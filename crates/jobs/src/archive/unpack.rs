@@ -7,15 +7,16 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use raftlog_model::bytes::first_nonzero;
+use raftlog_model::{Code, FaultKind, Finding, IoError, Place};
+use raftlog_store::detect::Packing;
+
 use crate::archive::header::{
     Extent, HeaderFault, TAR_BLOCK_BYTES, extents_of_block, extents_of_header, member_of, padded,
     stored_size, verified_header,
 };
 use crate::archive::inflate::{Hashing, Inflater, ReaderState, place, truncation_fault};
 use crate::archive::{Error, Member};
-use crate::model::bytes::first_nonzero;
-use crate::model::{Code, FaultKind, Finding, IoError, Place};
-use crate::store::detect::Packing;
 
 pub use crate::archive::inflate::End;
 

@@ -8,15 +8,15 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use memchr::memmem::rfind;
+use raftlog_model::bytes::{u16_at, u64_at};
+use raftlog_model::{Code, FaultKind, Finding, IoError, Place};
+use raftlog_vfs::VfsFile;
 use zip::ZipArchive;
 use zip::read::{ArchiveOffset, Config};
 use zip::result::ZipError;
 
 use crate::archive::inflate::{Span, place, truncation_fault};
 use crate::archive::{Error, member_place};
-use crate::model::bytes::{u16_at, u64_at};
-use crate::model::{Code, FaultKind, Finding, IoError, Place};
-use crate::vfs::VfsFile;
 
 /// The records that end an archive, and where each has the number of files (APPNOTE 4.3.14, 4.3.16).
 const END: &[u8] = b"PK\x05\x06";

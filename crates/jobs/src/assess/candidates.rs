@@ -4,21 +4,22 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Advice, Disorder, Loss, Obstacle, Rejoin, Remedy};
+use raftlog_model::{Finding, LogIndex, Severity};
+use raftlog_store::servers::Voters;
+use raftlog_store::snapshots::{corrects_state, ends_mix_up};
+use raftlog_store::{Format, Found, Level, Snapshots, StoreError};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::assess::fix::rank;
 use crate::assess::{Cost, Fix, Kind, Means, Need, Request, Trial, procedures, unchanged};
 use crate::backup::Foreign;
 use crate::change::{self, Change, Goal, Log, Node};
-use crate::event::Observer;
 use crate::gate::{self, Gate, Judged};
-use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Disorder, Loss, Obstacle, Rejoin, Remedy};
-use crate::model::{Finding, LogIndex, Severity};
 use crate::node::NodeState;
-use crate::store::servers::Voters;
-use crate::store::snapshots::{corrects_state, ends_mix_up};
-use crate::store::{Format, Found, Level, Snapshots, StoreError};
 use crate::verify::Report;
-use crate::vfs::{Clock, Fs};
 
 /// The name of an option after which a sole voter goes on without some writes. Scripts must not take it
 /// for `start`, because a backup may contain later writes.
@@ -201,7 +202,7 @@ impl<'a> Assessor<'a> {
         Ok((voters, options))
     }
 
-    fn description<'r>(&'r self, report: &'r Report) -> Option<&'r crate::store::Recognised> {
+    fn description<'r>(&'r self, report: &'r Report) -> Option<&'r raftlog_store::Recognised> {
         report.description().or(self.trial.as_ref().map(|it| &it.description))
     }
 

@@ -3,19 +3,20 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::change::{Action, Losses};
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Advice, Remedy};
+use raftlog_model::{Code, Severity};
+use raftlog_store::target::Target;
+use raftlog_store::{OpenError, OpenStore, StoreError, unwatched};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::assess::candidates::{Assessor, every_advice};
 use crate::assess::{Assessment, Fix, LaterWrites, Means, Rebuild, Request};
 use crate::change::{self, Change, Changed, Goal, Installation, Lease, Node, Origin};
-use crate::event::Observer;
-use crate::model::change::{Action, Losses};
-use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Code, Severity};
 use crate::repair::{self, Repaired};
 use crate::rewind::{self, Rewound};
-use crate::store::target::Target;
-use crate::store::{OpenError, OpenStore, StoreError, unwatched};
 use crate::verify::Problem;
-use crate::vfs::{Clock, Fs};
 use crate::{gate, migrate};
 
 /// The result of [`Request::repair_in_place`].
@@ -376,7 +377,7 @@ impl Assessor<'_> {
         let is_plain_copy = !rewound.replaces_node;
         let installation = rewound.install_in(node, result).map_err(|_| Error::OtherVoters)?;
         // A rewind that neither has lost state nor avoids an entry would only copy the zeros.
-        let has_zeros = |it: &crate::model::Finding| {
+        let has_zeros = |it: &raftlog_model::Finding| {
             it.code == Code::DAMAGED_DATABASE && it.severity > Severity::Info
         };
         if is_plain_copy && rewound.findings.iter().any(has_zeros) {

@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
+use raftlog_model::remedy::Advice;
+use raftlog_model::{Code, Finding, LogIndex, Severity};
+use raftlog_store::journal::{Recorded, Status};
+
 use crate::assess::candidates::Assessor;
 use crate::assess::rebuild::BaseKind;
 use crate::assess::{Fix, Kind, Voters, procedures};
-use crate::model::remedy::Advice;
-use crate::model::{Code, Finding, LogIndex, Severity};
 use crate::repair::{BaseUse, UnusedKind};
-use crate::store::journal::{Recorded, Status};
 use crate::verify::{Answer, Report};
 
 impl Assessor<'_> {

@@ -3,16 +3,16 @@
 use std::cmp::Reverse;
 use std::path::PathBuf;
 
+use raftlog_model::change::Losses;
+use raftlog_model::remedy::{Advice, Loss, Lost, Remedy};
+use raftlog_model::{LogIndex, Term, TimeForm};
+use raftlog_store::Format;
+use raftlog_store::servers::Voters;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::assess::Rebuild;
 use crate::change::{Change, Log};
-use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Loss, Lost, Remedy};
-use crate::model::{LogIndex, Term, TimeForm};
-use crate::store::Format;
-use crate::store::servers::Voters;
 
 /// One thing that can be done with a node.
 #[derive(Clone, Debug)]

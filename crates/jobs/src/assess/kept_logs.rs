@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use raftlog_store::StoreError;
+use raftlog_store::journal::Status;
+
 use crate::assess::candidates::Assessor;
 use crate::assess::{Fix, Kind, Request};
-use crate::store::StoreError;
-use crate::store::journal::Status;
 
 impl Assessor<'_> {
     /// The kept logs that would supply entries, if the `best` option without a base loses some.

@@ -3,15 +3,16 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::Observer;
+use raftlog_model::{IoError, LogIndex};
+use raftlog_store::StoreError;
+use raftlog_vfs::{OpenMode, parent_of};
+
 use crate::assess::Request;
 use crate::change::Lease;
 use crate::change::later_writes::{SCRIPT, UNSAVED};
-use crate::event::Observer;
 use crate::keys::{self, Restored, Selection};
-use crate::model::{IoError, LogIndex};
 use crate::rewind;
-use crate::store::StoreError;
-use crate::vfs::{OpenMode, parent_of};
 
 /// What has become of the writes after a hole.
 #[derive(Debug)]

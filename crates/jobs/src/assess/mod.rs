@@ -46,22 +46,23 @@ mod unchanged;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Loss};
-use crate::model::{Finding, IoError};
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Advice, Loss};
+use raftlog_model::{Finding, IoError};
+use raftlog_store::{DamagedStore, Format, OpenError, OpenOptions, Recognised, StoreError};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::repair::{BaseUse, Bases, Opening, Repaired};
 use crate::rewind::{self, Rescue};
-use crate::store::{DamagedStore, Format, OpenError, OpenOptions, Recognised, StoreError};
 use crate::verify::{self, Problem, Report};
-use crate::vfs::{Clock, Fs};
 use candidates::Assessor;
 
-pub use crate::store::servers::Voters;
 pub(crate) use candidates::has_writes_after;
 pub use carry_out::{Error, Fixed};
 pub use fix::{Cost, Fix, Kind, Need};
 pub(crate) use groups::Groups;
+pub use raftlog_store::servers::Voters;
 pub use side_by_side::Assessed;
 pub use status::Status;
 #[doc(hidden)]
@@ -318,7 +319,7 @@ impl Assessment {
                 .report
                 .findings
                 .iter()
-                .any(|finding| finding.code == crate::model::Code::TORN_WRITE);
+                .any(|finding| finding.code == raftlog_model::Code::TORN_WRITE);
         let is_lossless =
             |fix: &Fix| fix.is_cure && fix.changes_node() && fix.loss.consent == Losses::NONE;
         is_end_known && self.recommended().is_some_and(is_lossless)

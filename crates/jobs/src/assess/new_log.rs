@@ -3,24 +3,25 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Advice, Loss, Lost, Rejoin, Remedy, RepairEffect};
+use raftlog_model::{Code, IoError};
+use raftlog_store::servers::questions::Need as Lack;
+use raftlog_store::servers::{Advisor, Voters};
+use raftlog_store::target::Target;
+use raftlog_store::{DamagedStore, Format, Recognised, StoreError};
+use raftlog_vfs::graft::Graft;
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Clock, Fs};
+
 use crate::assess::candidates::{Assessor, every_advice, is_repair, plan_of};
 use crate::assess::{Cost, Error, Fix, Means, Need, procedures};
 use crate::change::{Change, Goal, Installation};
-use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy, RepairEffect};
-use crate::model::{Code, IoError};
-use crate::rehearsal::REHEARSED;
+use crate::gate;
+use crate::rehearsal::{self, REHEARSED};
 use crate::repair::{self, BaseUse, Repaired, Wholeness};
-use crate::store::servers::questions::Need as Lack;
-use crate::store::servers::{Advisor, Voters};
-use crate::store::target::Target;
-use crate::store::{DamagedStore, Format, Recognised, StoreError};
 use crate::verify::{Answer, Report};
-use crate::vfs::graft::Graft;
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Clock, Fs};
-use crate::{gate, rehearsal};
 
 /// The path of a new log that exists only in an overlay.
 pub(super) const IN_MEMORY: &str = "/raftlog-trial";

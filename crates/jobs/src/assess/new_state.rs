@@ -1,11 +1,12 @@
 //! The option of giving one of several voters the snapshot or the state file of a base. Its log must be
 //! intact, because it keeps its entries and its vote.
 
+use raftlog_model::{Code, Finding};
+use raftlog_store::StoreError;
+
 use crate::assess::candidates::Assessor;
 use crate::assess::{Cost, Fix, Means};
-use crate::model::{Code, Finding};
 use crate::rewind::{self, Purpose};
-use crate::store::StoreError;
 use crate::verify::Report;
 
 /// Whether `finding` says that a snapshot or a state file is missing or damaged.

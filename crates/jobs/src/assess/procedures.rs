@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use raftlog_model::LogIndex;
+use raftlog_model::change::Losses;
+use raftlog_model::remedy::{Loss, Lost, Obstacle, Procedure, ProcedureStep, Remedy, Word};
+use raftlog_store::{Format, Owner};
+
 use crate::assess::rebuild::BaseKind;
-use crate::model::LogIndex;
-use crate::model::change::Losses;
-use crate::model::remedy::{Loss, Lost, Obstacle, Procedure, ProcedureStep, Remedy, Word};
 use crate::repair::Repaired;
-use crate::store::{Format, Owner};
 
 pub(super) const NOT_SOLE_VOTER: &str = "leave out --sole-voter. If the other voters are gone for \
     good, `raftlog recover` forms a new cluster";

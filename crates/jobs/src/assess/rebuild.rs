@@ -3,23 +3,24 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::LogIndex;
+use raftlog_model::change::Losses;
+use raftlog_model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
+use raftlog_store::etcd_wal::RESTORE_FILE;
+use raftlog_store::servers::Voters;
+use raftlog_store::snapshots::ends_mix_up;
+use raftlog_store::{Level, StoreError};
+use raftlog_vfs::Fs;
+use raftlog_vfs::overlay::Overlay;
+
 use crate::assess::candidates::Assessor;
 use crate::assess::new_log::IN_MEMORY;
 use crate::assess::new_state::is_lost_state;
 use crate::assess::{Cost, Fix, Kind, Means, Need, Request, Trial, procedures};
-use crate::model::LogIndex;
-use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
 use crate::repair::UnusedKind;
 use crate::rewind::input::{Input, Opening};
 use crate::rewind::{self, Cut, Purpose, Refusal, Rescue, Rewound, WarningKind};
-use crate::store::etcd_wal::RESTORE_FILE;
-use crate::store::servers::Voters;
-use crate::store::snapshots::ends_mix_up;
-use crate::store::{Level, StoreError};
 use crate::verify::Report;
-use crate::vfs::Fs;
-use crate::vfs::overlay::Overlay;
 
 /// A rewind that replaces a node.
 #[derive(Clone, Debug)]

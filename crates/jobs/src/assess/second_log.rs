@@ -2,17 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Action;
+use raftlog_model::remedy::Precaution;
+use raftlog_model::{Code, Finding, Place, Severity};
+use raftlog_store::journal::{Recorded, Status, resolved};
+use raftlog_store::open::app_files::{has_own_writes, is_ahead, is_source_of};
+use raftlog_store::servers::Voters;
+use raftlog_store::{Format, Input, Level, OpenOptions, StoreError};
+
 use crate::assess::candidates::Assessor;
 use crate::assess::{Cost, Fix, Means, procedures};
 use crate::change::{Change, Lineage, Log, Node, replace_with_placeholder};
-use crate::model::change::Action;
-use crate::model::remedy::Precaution;
-use crate::model::{Code, Finding, Place, Severity};
 use crate::node::logs::{NodeLogs, ReadLog};
-use crate::store::journal::{Recorded, Status, resolved};
-use crate::store::open::app_files::{has_own_writes, is_ahead, is_source_of};
-use crate::store::servers::Voters;
-use crate::store::{Format, Input, Level, OpenOptions, StoreError};
 use crate::verify::{Report, Start};
 
 /// A conversion that the server has not followed.
@@ -103,7 +104,7 @@ impl Assessor<'_> {
             found: report.found.take(),
             start: Some(Start::prevented_by(&finding, server)),
             findings: [finding.clone()].into_iter().collect(),
-            problem: Some(crate::store::OpenError::from(finding).into()),
+            problem: Some(raftlog_store::OpenError::from(finding).into()),
             ..Report::default()
         };
         Ok(Some((voters, options)))

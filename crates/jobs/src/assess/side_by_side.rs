@@ -6,16 +6,17 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_store::open::{RETIRE_REDB_FILE, kept_beside};
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Recognised, servers};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::assess::{Assessment, Request};
-use crate::event::Observer;
 use crate::node::other_logs::{
     LogBelow, has_server, is_choice_a_guess, is_in_node, log_at, passed_over, warn_only_of,
 };
-use crate::store::open::{RETIRE_REDB_FILE, kept_beside};
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Recognised, servers};
 use crate::verify::Report;
-use crate::vfs::{Clock, Fs};
 
 /// One result of [`Request::run_on_each_log`].
 #[derive(Debug)]

@@ -2,10 +2,10 @@
 
 use std::cmp::Reverse;
 
+use raftlog_model::{Code, Finding, Findings, Severity};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Code, Finding, Findings, Severity};
 use crate::verify::{Answer, Report};
 
 /// The verdict on a node, from best to worst.

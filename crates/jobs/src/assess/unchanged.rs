@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
+use raftlog_model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
+use raftlog_model::{Code, Finding, IndexRange, Severity};
+use raftlog_store::Format;
+use raftlog_store::servers::Voters;
+
 use crate::assess::candidates::{CONTINUE, every_advice, is_copy, is_repair, plan_of, serious};
 use crate::assess::{Cost, Fix, Means, Trial, procedures};
-use crate::model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
-use crate::model::{Code, Finding, IndexRange, Severity};
 use crate::repair::Repaired;
-use crate::store::Format;
-use crate::store::servers::Voters;
 use crate::verify::{Answer, Report};
 
 /// The option for `advice`, which is to start a sole voter on what it has.

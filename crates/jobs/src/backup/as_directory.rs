@@ -5,6 +5,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::bytes::first_nonzero;
+use raftlog_model::event::{Observer, Phase};
+use raftlog_store::StoreError;
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Fs, OpenMode, Vfs};
+
 use crate::archive::{
     BLOCK_BYTES, Content, Hashing, Member, MemberKind, NameFault, Piece, Unpacker, check_name,
 };
@@ -12,11 +18,6 @@ use crate::backup::check::file_input;
 use crate::backup::progress::Progress;
 use crate::backup::read::{Halt, archive_error};
 use crate::backup::{Error, Foreign, io_error};
-use crate::event::{Observer, Phase};
-use crate::model::bytes::first_nonzero;
-use crate::store::StoreError;
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Fs, OpenMode, Vfs};
 
 /// Maximum total size of the files that [`unpacked`] keeps in memory.
 pub const UNPACKED_BYTES_MAX: u64 = 512 << 20;

@@ -4,17 +4,18 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Code, Finding, Findings, IoError};
+use raftlog_store::detect::Packing;
+use raftlog_store::etcd_wal::{check_etcdctl_backup, read_etcdctl_backup};
+use raftlog_store::{Level, StoreError};
+use raftlog_vfs::{FileKind, Fs, OpenMode};
+
 use crate::archive::{FileReader, Hashing, Unpacker};
 use crate::backup::manifest::MANIFEST_NAME;
 use crate::backup::progress::Progress;
 use crate::backup::read::{Halt, Input, Purpose, ReadResult, read_through};
 use crate::backup::{Checked, Error, Foreign, Innermost, Provenance, io_error};
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{Code, Finding, Findings, IoError};
-use crate::store::detect::Packing;
-use crate::store::etcd_wal::{check_etcdctl_backup, read_etcdctl_backup};
-use crate::store::{Level, StoreError};
-use crate::vfs::{FileKind, Fs, OpenMode};
 
 /// Verifies the archive at `path`: its structure, its manifest, every size and CRC-32, and with
 /// [`Level::Full`] every SHA-256. Damage is reported in [`Checked::findings`], not as an error.

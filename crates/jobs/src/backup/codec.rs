@@ -4,14 +4,14 @@
 use std::cmp::Ordering;
 use std::collections::HashSet;
 
+use raftlog_model::FaultKind;
+use raftlog_vfs::Owner;
 use serde::{Deserialize, Serialize};
 
 use crate::archive::{MTIME_S_MAX, Member, MemberKind, Sha, check_name};
 use crate::backup::manifest::{
     DATA_NAME, DirectoryLine, FileLine, MANIFEST_VERSION, Manifest, NAMES_MAX, PLAIN_VERSION,
 };
-use crate::model::FaultKind;
-use crate::vfs::Owner;
 
 /// Every manifest begins with these bytes. Its checksum follows, as 64 hexadecimal digits.
 const OPENING: &[u8] = b"{\n  \"manifest_sha256\": \"";

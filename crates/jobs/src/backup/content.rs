@@ -3,10 +3,11 @@
 use std::io;
 use std::path::Path;
 
+use raftlog_model::IoError;
+use raftlog_vfs::VfsFile;
+
 use crate::archive::{ContentDigester, Extent};
 use crate::backup::Error;
-use crate::model::IoError;
-use crate::vfs::VfsFile;
 
 /// The next part of a file.
 pub(super) enum Part<'b> {
@@ -116,8 +117,8 @@ pub(super) fn read_parts(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vfs::os::OsFs;
-    use crate::vfs::{OpenMode, Vfs};
+    use raftlog_vfs::os::OsFs;
+    use raftlog_vfs::{OpenMode, Vfs};
 
     #[test]
     fn bytes_appended_after_the_listing_are_not_part_of_any_extent() {

@@ -4,10 +4,11 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
+use raftlog_store::StoreError;
+use raftlog_vfs::{Fs, OpenMode};
+
 use crate::backup::file_list::FileList;
 use crate::backup::{Error, io_error};
-use crate::store::StoreError;
-use crate::vfs::{Fs, OpenMode};
 
 const NAME: &str = "source";
 /// Room for three numbers and the longest path.

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::store::target::partial_of;
-use crate::vfs::{FileKind, Fs, OpenMode};
+use raftlog_store::target::partial_of;
+use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// A free name for a backup.
 pub struct DatedName {

@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread::{Builder, Scope, ScopedJoinHandle, available_parallelism};
 
+use raftlog_vfs::{Fs, OpenMode};
+
 use crate::archive::{self, ContentDigester, Digested, Digester, Extent, Fingerprint, Sha};
 use crate::backup::content::{Part, SPARSE_HOLE_BYTES_MIN, extents_if_sparse, read_parts};
 use crate::backup::error::changed;
 use crate::backup::file_list::ListedFile;
 use crate::backup::{Error, io_error};
-use crate::vfs::{Fs, OpenMode};
 
 /// A source below this size is read by the calling thread, because another thread would save no time.
 pub(super) const THREAD_BYTES_MIN: u64 = 16 << 20;

@@ -2,14 +2,15 @@
 
 use std::path::Path;
 
+use raftlog_store::target::privacy::plain_mode;
+use raftlog_vfs::{Fs, Owner};
+
 use crate::archive::{Fingerprint, Sha};
 use crate::backup::digests::{Advance, FirstPass, SourceFile};
 use crate::backup::error::internal_error;
 use crate::backup::file_list::ListedFile;
 use crate::backup::manifest::{DirectoryLine, FileLine, MANIFEST_BYTES_MAX, Manifest};
 use crate::backup::{Error, codec};
-use crate::store::target::privacy::plain_mode;
-use crate::vfs::{Fs, Owner};
 
 /// Until it is complete, the manifest has zeros in place of the digests. Its length is already final.
 pub(super) struct Draft<'s> {

@@ -3,9 +3,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{Code, FaultKind, Finding, Findings, IoError};
+use raftlog_store::{OpenError, StoreError};
+
 use crate::backup::Foreign;
-use crate::model::{Code, FaultKind, Finding, Findings, IoError};
-use crate::store::{OpenError, StoreError};
 
 /// Why a backup was not made.
 #[derive(Debug, thiserror::Error)]

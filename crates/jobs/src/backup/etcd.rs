@@ -4,11 +4,12 @@
 use std::io::{self, Read};
 use std::path::Path;
 
+use raftlog_model::{Code, FaultKind, Finding, IoError, Place, Severity};
+
 use crate::archive::{BLOCK_BYTES, End, Sha256};
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, ReadResult};
 use crate::backup::{Error, Foreign};
-use crate::model::{Code, FaultKind, Finding, IoError, Place, Severity};
 
 const SHA_BYTES: usize = 32;
 /// The size of a BoltDB file is a multiple of this.

@@ -5,6 +5,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::bytes::first_nonzero;
+use raftlog_model::event::{Observer, Phase};
+use raftlog_store::StoreError;
+use raftlog_vfs::view::{Shown, View, made_up};
+use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile};
+
 use crate::archive::{
     self, BLOCK_BYTES, FileReader, Hashing, MemberKind, ReadBytes, Unpacker, Zip, ZipRefusal,
 };
@@ -13,11 +19,6 @@ use crate::backup::foreign::may_hold_snapshot;
 use crate::backup::progress::Progress;
 use crate::backup::read::{INFLATION_MAX, archive_error};
 use crate::backup::{Error, io_error};
-use crate::event::{Observer, Phase};
-use crate::model::bytes::first_nonzero;
-use crate::store::StoreError;
-use crate::vfs::view::{Shown, View, made_up};
-use crate::vfs::{FileKind, Fs, OpenMode, VfsFile};
 
 /// Four times the largest store that etcd recommends.
 const BYTES_MAX: u64 = 32 << 30;

@@ -5,16 +5,17 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::IoError;
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::{NodeFiles, Role, is_reserved};
+use raftlog_store::open::live::Habits;
+use raftlog_store::target::{CHANGES_FOLDER, wal_placeholder};
+use raftlog_vfs::{FileKind, Fs, Metadata, is_file_system_folder, parent_of};
+
 use crate::backup::codec::compare_names;
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::names::{MemberName, member_name};
 use crate::backup::{Error, io_error, own_paths};
-use crate::model::IoError;
-use crate::store::journal::resolved;
-use crate::store::node_files::{NodeFiles, Role, is_reserved};
-use crate::store::open::live::Habits;
-use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
-use crate::vfs::{FileKind, Fs, Metadata, is_file_system_folder, parent_of};
 
 /// A file or directory of the source.
 #[derive(Clone, Debug, PartialEq, Eq)]

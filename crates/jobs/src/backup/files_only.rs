@@ -4,14 +4,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlog_model::{Code, Finding};
+use raftlog_store::node_files::is_reserved;
+use raftlog_store::{OpenError, OpenOptions, StoreError};
+use raftlog_vfs::{Clock, FileKind, Fs, LockState};
+
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::{DATA_NAME, Manifest, Verdict};
 use crate::backup::source::open_stores;
 use crate::backup::{Error, io_error};
-use crate::model::{Code, Finding};
-use crate::store::node_files::is_reserved;
-use crate::store::{OpenError, OpenOptions, StoreError};
-use crate::vfs::{Clock, FileKind, Fs, LockState};
 
 /// The `format` in the manifest of such a backup. Earlier releases require a text there.
 const NO_FORMAT: &str = "unknown";

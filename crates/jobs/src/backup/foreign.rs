@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use raftlog_model::bytes::first_nonzero;
+use raftlog_model::{Code, FaultKind, Finding, Findings, LogIndex, Severity, Term};
+use raftlog_store::detect::Packing;
+use raftlog_store::etcd_wal::EtcdctlBackup as EtcdDatabase;
+use raftlog_store::servers::{Owner, SavedForm, all, names};
+
 use crate::archive::member_place;
 use crate::backup::manifest::{DATA_NAME, END_NAME};
 use crate::backup::read::MemberSummary;
-use crate::model::bytes::first_nonzero;
-use crate::model::{Code, FaultKind, Finding, Findings, LogIndex, Severity, Term};
-use crate::store::detect::Packing;
-use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
-use crate::store::servers::{Owner, SavedForm, all, names};
 
 /// The magic number at offset 16 of every BoltDB file.
 const BOLT_MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];

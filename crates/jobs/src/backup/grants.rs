@@ -8,22 +8,23 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, IoError, StableMap};
+use raftlog_store::journal::resolved;
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::redb::other_tables::RecordEdits;
+use raftlog_store::redb::savepoints_of_file;
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Level, OpenOptions, StoreError, unused_name};
+use raftlog_vfs::Fs;
+use raftlog_vfs::os::OsClock;
+use raftlog_vfs::overlay::Overlay;
+
 use crate::backup::Manifest;
-use crate::event::Observer;
-use crate::model::{GroupId, IoError, StableMap};
 use crate::node::logs::{NodeLogs, ReadLog};
 use crate::node::resuming::Grant;
 use crate::rehearsal::fits_in_memory;
 use crate::state_store::with_progress;
-use crate::store::journal::resolved;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::redb::other_tables::RecordEdits;
-use crate::store::redb::savepoints_of_file;
-use crate::store::target::Target;
-use crate::store::{Format, Level, OpenOptions, StoreError, unused_name};
-use crate::vfs::Fs;
-use crate::vfs::os::OsClock;
-use crate::vfs::overlay::Overlay;
 
 /// The files of a backup that is being restored.
 pub(super) struct Unpublished<'u> {

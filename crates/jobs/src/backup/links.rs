@@ -9,13 +9,13 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::{Component, Path, PathBuf};
 
 use data_encoding::HEXLOWER;
+use raftlog_model::FaultKind;
+use raftlog_store::target::{CHANGES_FOLDER, INSIDE};
+use raftlog_vfs::{Fs, Owner, parent_of};
 
 use crate::backup::manifest::{LinkLine, NAMES_MAX};
 use crate::backup::own_paths::OwnPaths;
 use crate::live::link_target;
-use crate::model::FaultKind;
-use crate::store::target::{CHANGES_FOLDER, INSIDE};
-use crate::vfs::{Fs, Owner, parent_of};
 
 /// The longest target that Linux accepts.
 const TARGET_BYTES_MAX: usize = 4095;

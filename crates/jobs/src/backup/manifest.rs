@@ -2,16 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-use crate::model::{
+use raftlog_model::{
     Candidate, Code, Finding, Findings, GroupId, HardState, LogIndex, LogState, Place, Severity,
     StoredFinding, Term, Vote,
 };
-use crate::store::Level;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::target::privacy::Guard;
+use raftlog_store::Level;
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::target::privacy::Guard;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// The newest manifest version that this raftlog reads. It also versions the archive layout.
 pub(crate) const MANIFEST_VERSION: u32 = 2;

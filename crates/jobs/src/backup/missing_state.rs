@@ -5,16 +5,17 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::remedy::{Loss, Procedure};
+use raftlog_model::{Code, FaultKind, Finding, Place, Remedy};
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::{VOTE, state_names};
+use raftlog_store::open::app_files::is_same_place;
+use raftlog_store::{Input, OpenStore};
+use raftlog_vfs::{Fs, parent_of};
+
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::state::{holds_data, is_trimmed};
-use crate::model::remedy::{Loss, Procedure};
-use crate::model::{Code, FaultKind, Finding, Place, Remedy};
 use crate::state_store::is_purged;
-use crate::store::journal::resolved;
-use crate::store::node_files::{VOTE, state_names};
-use crate::store::open::app_files::is_same_place;
-use crate::store::{Input, OpenStore};
-use crate::vfs::{Fs, parent_of};
 
 const CANNOT_RESTORE: &str = "the node cannot be restored from this archive";
 const SPLIT_STATE: &str = "the state machine that was moved to a separate file";

@@ -107,14 +107,14 @@ use std::io::{Read, Write};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
+use raftlog_model::Findings;
+use raftlog_model::event::Observer;
+use raftlog_store::{OpenOptions, OpenStore, Recognised};
+use raftlog_vfs::Owner;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::change::{Grant, RecordedAttributes};
-use crate::event::Observer;
-use crate::model::Findings;
-use crate::store::{OpenOptions, OpenStore, Recognised};
-use crate::vfs::Owner;
 use error::{findings_of, io_error};
 
 #[doc(hidden)]

@@ -4,16 +4,17 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::{Observer, Phase};
+use raftlog_store::{Level, StoreError};
+use raftlog_vfs::view::{Shown, View, made_up};
+use raftlog_vfs::{FileKind, Fs, Owner, VfsFile};
+
 use crate::archive::{BLOCK_BYTES, Piece};
 use crate::backup::check::file_input;
 use crate::backup::manifest::{DATA_NAME, Manifest, Origin};
 use crate::backup::progress::Progress;
 use crate::backup::read::{becomes_hole, visit_files};
 use crate::backup::{Error, Foreign, Innermost, Provenance, io_error, unpacked};
-use crate::event::{Observer, Phase};
-use crate::store::{Level, StoreError};
-use crate::vfs::view::{Shown, View, made_up};
-use crate::vfs::{FileKind, Fs, Owner, VfsFile};
 
 /// A backup that can be read.
 #[non_exhaustive]

@@ -6,11 +6,11 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_vfs::Fs;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::archive::check_name;
 use crate::backup::manifest::DATA_NAME;
-use crate::vfs::Fs;
 
 /// With its digest, a substitute then fits into any header.
 const KEPT_CHARS_MAX: usize = 60;

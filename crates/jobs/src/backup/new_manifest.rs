@@ -2,6 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::journal::resolved;
+use raftlog_store::target::privacy::guards_above;
+use raftlog_vfs::Fs;
+
 use crate::backup::digests::SourceFile;
 use crate::backup::draft::{directory_line, file_line};
 use crate::backup::links::Link;
@@ -11,9 +15,6 @@ use crate::backup::manifest::{
 use crate::backup::source::LockedSource;
 use crate::backup::{Error, MemberSearch, Provenance, Selection, io_error, own_paths};
 use crate::node::Evidence;
-use crate::store::journal::resolved;
-use crate::store::target::privacy::guards_above;
-use crate::vfs::Fs;
 
 /// The manifest of `source`, without the digests of its `files`.
 pub(super) fn manifest_of(

@@ -7,10 +7,10 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
+use raftlog_model::FaultKind;
 
 use crate::backup::codec::{MemberOrder, check_line_name};
 use crate::backup::manifest::{MANIFEST_BYTES_MAX, Manifest};
-use crate::model::FaultKind;
 
 /// A directory's path is recorded once, but repeated for all that is in it.
 const TOTAL_BYTES_MAX: u64 = 4 * MANIFEST_BYTES_MAX;

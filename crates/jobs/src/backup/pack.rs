@@ -19,6 +19,12 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::{Observer, Unobserved};
+use raftlog_model::remedy::{Wording, facts_only};
+use raftlog_store::OpenStore;
+use raftlog_store::target::Target;
+use raftlog_vfs::{Clock, Fs, OpenMode};
+
 use crate::archive::Method;
 use crate::backup::digests::{FirstPass, SourceFile};
 use crate::backup::draft::Draft;
@@ -33,11 +39,6 @@ use crate::backup::{
     BackupOptions, BackupResult, Destination, Error, Examiner, MemberSearch, Packed, Planned, Stop,
     io_error, verdict_on,
 };
-use crate::event::{Observer, Unobserved};
-use crate::model::remedy::{Wording, facts_only};
-use crate::store::OpenStore;
-use crate::store::target::Target;
-use crate::vfs::{Clock, Fs, OpenMode};
 
 /// A backup as an operator asks for it.
 #[derive(Clone)]

@@ -2,9 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::Owner;
+use raftlog_store::node_files::log_folder;
+
 use crate::backup::manifest::{DATA_NAME, Manifest};
-use crate::store::Owner;
-use crate::store::node_files::log_folder;
 
 /// The log of raft-wal or of etcd is a folder of this name, and its segments end with it.
 const WAL: &str = "wal";

@@ -4,6 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_store::journal::KeptLayouts;
+use raftlog_store::target::{PartialTarget, Target};
+use raftlog_store::{Level, OpenStore, StoreError};
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
+
 use crate::backup::copy_record::CopyRecord;
 use crate::backup::error::changed;
 use crate::backup::file_list::ListedFile;
@@ -15,12 +22,6 @@ use crate::backup::source::LockedSource;
 use crate::backup::verdict::{verdict_at, verdict_without_entries};
 use crate::backup::{Error, MemberSearch, Planned, Request, Stop, io_error};
 use crate::change::{self, duplicate, update_duplicate};
-use crate::event::Observer;
-use crate::store::journal::KeptLayouts;
-use crate::store::target::{PartialTarget, Target};
-use crate::store::{Level, OpenStore, StoreError};
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Clock, FileKind, Fs, parent_of};
 
 /// Each file is synced on its own, so an archive of more files is faster than their copies.
 const FILES_MAX: usize = 1_000;

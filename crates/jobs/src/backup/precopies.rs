@@ -6,13 +6,13 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::Observer;
+use raftlog_store::{StoreError, with_suffix};
+use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::backup::{Error, io_error};
 use crate::change::{self, copy_unchecked};
-use crate::event::Observer;
-use crate::store::{StoreError, with_suffix};
-use crate::vfs::{FileKind, Fs, Metadata, OpenMode};
 
 /// A smaller file is copied in about the time that its sync takes.
 pub(super) const FILE_BYTES_MIN: u64 = 1 << 20;

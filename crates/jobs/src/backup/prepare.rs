@@ -12,19 +12,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::IoError;
+use raftlog_model::event::Observer;
+use raftlog_store::detect::has_names_of_node;
+use raftlog_store::target::Target;
+use raftlog_store::{OpenError, Recognised, StoreError};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::backup::copy_record::CopyRecord;
 use crate::backup::files_only::{self, has_files, has_no_readable_log};
 use crate::backup::selection::{Copying, Selected};
 use crate::backup::source::{self, LockedSource};
 use crate::backup::{Error, Request, Stop, plain_copy};
-use crate::event::Observer;
 use crate::live;
-use crate::model::IoError;
 use crate::node::is_drained;
-use crate::store::detect::has_names_of_node;
-use crate::store::target::Target;
-use crate::store::{OpenError, Recognised, StoreError};
-use crate::vfs::{Clock, Fs};
 
 /// A checked target and a locked source.
 pub(super) struct Prepared {

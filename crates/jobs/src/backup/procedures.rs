@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use raftlog_model::Verb;
+use raftlog_model::remedy::{Advice, Loss, Procedure, Word};
+
 use crate::backup::saved::{META_NAME, SEALED_NAME, STATE_NAME, SUMS_NAME};
-use crate::model::remedy::{Advice, Loss, Procedure, Word};
-use crate::store::{quoted, quoted_path};
 
 const REPACK: &str = "repack";
 
@@ -41,26 +42,37 @@ impl Repacking<'_> {
     fn command(&self) -> Vec<Word> {
         let dir = Word::Unused(self.archive.to_owned(), ".unpacked");
         let new = Word::Unused(self.archive.with_extension("repacked.snap"), "");
-        let folder = match self.folder {
-            "" => r#""$d""#.to_owned(),
-            folder => format!(r#""$d"/{}"#, quoted(folder.as_ref())),
-        };
-        let (archive, files) = (name_for_tar(self.archive), format!("{META_NAME} {STATE_NAME}"));
-        let sums = match self.needs_sums {
-            true => format!(" && (cd {folder} && sha256sum {files} >| {SUMS_NAME})"),
-            false => String::new(),
-        };
-        let seal = if self.sealed { format!(" {SEALED_NAME}") } else { String::new() };
-        let unpack = format!(r#" && mkdir "$d" && tar -xf {archive} -C "$d"{sums}"#);
-        let pack = format!(" && tar -b1 -cf - -C {folder} {files} {SUMS_NAME}{seal} | gzip > ");
-        vec![
-            Word::shell("(set -C && umask 077 && d="),
-            dir,
-            Word::Shell(unpack + &pack),
-            new.clone(),
-            Word::shell(r#" && rm -r "$d") && raftlog verify "#),
-            new,
-        ]
+        let mut folder = vec![Word::Shell(r#""$d""#)];
+        if !self.folder.is_empty() {
+            folder.extend([Word::Glue, Word::Shell("/"), Word::Glue, Word::text(self.folder)]);
+        }
+        let files = [Word::text(META_NAME), Word::text(STATE_NAME)];
+
+        let mut command = vec![Word::Shell("(set -C && umask 077 && d="), Word::Glue, dir];
+        command.push(Word::Shell(r#"&& mkdir "$d" && tar -xf"#));
+        command.extend([name_for_tar(self.archive), Word::Shell(r#"-C "$d""#)]);
+        if self.needs_sums {
+            command.push(Word::Shell("&& (cd"));
+            command.extend(folder.clone());
+            command.push(Word::Shell("&& sha256sum"));
+            command.extend(files.clone());
+            command.extend([
+                Word::Shell(">|"),
+                Word::text(SUMS_NAME),
+                Word::Glue,
+                Word::Shell(")"),
+            ]);
+        }
+        command.push(Word::Shell("&& tar -b1 -cf - -C"));
+        command.extend(folder);
+        command.extend(files);
+        command.push(Word::text(SUMS_NAME));
+        if self.sealed {
+            command.push(Word::text(SEALED_NAME));
+        }
+        command.extend([Word::Shell("| gzip >"), new.clone(), Word::Shell(r#"&& rm -r "$d") &&"#)]);
+        command.extend([Word::Raftlog(Verb::Verify), new]);
+        command
     }
 }
 
@@ -73,7 +85,7 @@ pub(crate) fn repack_as_file(outer: &Path) -> Advice {
 
 /// The path of an archive, quoted. GNU tar takes a colon before the first slash for the end of a host's
 /// name.
-pub(crate) fn name_for_tar(archive: &Path) -> String {
+pub(crate) fn name_for_tar(archive: &Path) -> Word {
     let has_colon = archive.as_os_str().as_encoded_bytes().contains(&b':');
-    quoted_path(&Path::new(if has_colon { "." } else { "" }).join(archive))
+    Word::Path(Path::new(if has_colon { "." } else { "" }).join(archive))
 }

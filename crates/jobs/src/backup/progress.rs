@@ -1,7 +1,8 @@
 //! Progress reporting for backups, restores and archive verification.
 
+use raftlog_model::event::{Event, Observer, Phase};
+
 use crate::backup::Error;
-use crate::event::{Event, Observer, Phase};
 
 /// Reports the progress of one phase to the observer, which may stop the job.
 pub(super) struct Progress<'o> {

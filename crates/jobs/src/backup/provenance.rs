@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_vfs::Fs;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -10,8 +12,6 @@ use crate::backup::check::file_input;
 use crate::backup::manifest::{MANIFEST_BYTES_MAX, MANIFEST_NAME, Manifest, Origin};
 use crate::backup::read::Halt;
 use crate::backup::{Error, Scope, codec};
-use crate::store::redb::described::ConfirmedLayout;
-use crate::vfs::Fs;
 
 /// Where a backup looks for the id of its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

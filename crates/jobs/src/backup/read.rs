@@ -9,6 +9,11 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::{Cursor, Read};
 use std::path::Path;
 
+use raftlog_model::bytes::{Crc64, first_nonzero};
+use raftlog_model::{Code, FaultKind, Finding, Findings, IoError, Severity};
+use raftlog_store::Level;
+use raftlog_store::etcd_wal::EtcdctlBackup as EtcdDatabase;
+
 use crate::archive::{
     self, BLOCK_BYTES, Content, ContentDigester, Digest, Digested, Digester, End, Fingerprint,
     Framing, Hashing, Member, MemberKind, NameFault, Piece, Unpacker, check_name, member_place,
@@ -27,10 +32,6 @@ use crate::backup::own_paths::OwnPaths;
 use crate::backup::progress::Progress;
 use crate::backup::saved::{Snapshot, Verified, describes_members, is_snapshot_state_file};
 use crate::backup::{Error, Provenance, etcd, findings_of, special_files};
-use crate::model::bytes::{Crc64, first_nonzero};
-use crate::model::{Code, FaultKind, Finding, Findings, IoError, Severity};
-use crate::store::Level;
-use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 
 /// The highest compression ratio that zstd can achieve. That of gzip is lower.
 pub(super) const INFLATION_MAX: u64 = 32_768;

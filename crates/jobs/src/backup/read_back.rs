@@ -10,13 +10,14 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::Builder;
 
+use raftlog_model::{Code, FaultKind, Finding, Findings, Place};
+use raftlog_vfs::{Fs, OpenMode};
+
 use crate::archive::{End, FileReader, Fingerprint, Fingerprinter, Sha256};
 use crate::backup::draft::Draft;
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, Purpose, read_through};
 use crate::backup::{Error, io_error};
-use crate::model::{Code, FaultKind, Finding, Findings, Place};
-use crate::vfs::{Fs, OpenMode};
 
 /// Maximum number of blocks that wait to be hashed.
 const BLOCKS_WAITING: usize = 8;

@@ -12,6 +12,15 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::{Observer, Phase};
+use raftlog_model::remedy::Precaution;
+use raftlog_model::{Code, FaultKind, Finding, Findings, IoError, Severity};
+use raftlog_store::journal::KeptLayouts;
+use raftlog_store::target::privacy::{Guard, ROOT, allowed_mode, guards_above};
+use raftlog_store::target::{Sealed, Target, wal_placeholder};
+use raftlog_store::{Format, StoreError};
+use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, Owner, VfsFile, parent_of};
+
 use crate::archive::{
     BLOCK_BYTES, Content, ContentDigester, Digester, Fingerprint, Piece, member_place,
 };
@@ -30,14 +39,6 @@ use crate::backup::{
     Error, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
 };
 use crate::change::{Grant, RecordedAttributes, ServerAccess, keep_layout};
-use crate::event::{Observer, Phase};
-use crate::model::remedy::Precaution;
-use crate::model::{Code, FaultKind, Finding, Findings, IoError, Severity};
-use crate::store::journal::KeptLayouts;
-use crate::store::target::privacy::{Guard, ROOT, allowed_mode, guards_above};
-use crate::store::target::{Sealed, Target, wal_placeholder};
-use crate::store::{Format, StoreError};
-use crate::vfs::{FileKind, Fs, Metadata, OpenMode, Owner, VfsFile, parent_of};
 
 /// A streamed archive is spooled to this file in the partial target, so that it can be verified
 /// before it is unpacked. If the archive has a file of this name, the restore fails and

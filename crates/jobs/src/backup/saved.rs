@@ -8,14 +8,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use raftlog_model::{Code, FaultKind, Finding, Findings, LogIndex, Place, Severity, Term};
+use raftlog_store::detect::Packing;
+use raftlog_store::servers::{SavedForm, names};
+use raftlog_store::snapshots::read_meta;
+
 use crate::archive::{Framing, MemberKind, check_name, member_place};
 use crate::backup::foreign::{Foreign, is_in_place_of_log};
 use crate::backup::procedures::Repacking;
 use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
-use crate::model::{Code, FaultKind, Finding, Findings, LogIndex, Place, Severity, Term};
-use crate::store::detect::Packing;
-use crate::store::servers::{SavedForm, names};
-use crate::store::snapshots::read_meta;
 
 /// Members of a snapshot archive: the metadata, the state machine's data, and the SHA-256 of both.
 pub(super) const META_NAME: &str = "meta.json";

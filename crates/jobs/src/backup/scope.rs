@@ -3,6 +3,13 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{Code, Finding, Severity};
+use raftlog_store::fastlog::ANCHOR_FILE;
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::may_hold_state;
+use raftlog_store::servers::may_be_application;
+use raftlog_store::{Format, OpenStore, Owner, Store};
+use raftlog_vfs::{FileKind, Fs, parent_of};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -11,13 +18,6 @@ use crate::backup::manifest::{DATA_NAME, Manifest};
 use crate::backup::state::has_removed_entries;
 use crate::backup::uncovered::{Surroundings, needs_state_beside};
 use crate::backup::{begins_as_backup, is_named_as_tar};
-use crate::model::{Code, Finding, Severity};
-use crate::store::fastlog::ANCHOR_FILE;
-use crate::store::journal::resolved;
-use crate::store::node_files::may_hold_state;
-use crate::store::servers::may_be_application;
-use crate::store::{Format, OpenStore, Owner, Store};
-use crate::vfs::{FileKind, Fs, parent_of};
 
 /// A log may lie in a directory with any number of other files.
 const NAMED_MAX: usize = 20;

@@ -10,20 +10,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlog_model::Findings;
+use raftlog_model::event::Observer;
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::unrelated;
+use raftlog_store::open::app_files::{SQLITE_JOURNALS, is_sqlite};
+use raftlog_store::{StoreError, with_suffix};
+use raftlog_vfs::view::{Shown, View};
+use raftlog_vfs::{Clock, FileKind, Fs, Metadata};
+
 use crate::backup::file_list::FileList;
 use crate::backup::files_only::{files_below, refuse_in_use};
-use crate::backup::state::holds_data;
-use crate::backup::state::{hidden_state, vote_files};
+use crate::backup::state::{hidden_state, holds_data, vote_files};
 use crate::backup::{Error, io_error};
-use crate::event::Observer;
 use crate::live;
-use crate::model::Findings;
-use crate::store::journal::resolved;
-use crate::store::node_files::unrelated;
-use crate::store::open::app_files::{SQLITE_JOURNALS, is_sqlite};
-use crate::store::{StoreError, with_suffix};
-use crate::vfs::view::{Shown, View};
-use crate::vfs::{Clock, FileKind, Fs, Metadata};
 use copier::Copier;
 
 pub(super) use copier::Copying;

@@ -11,6 +11,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::remedy::Wording;
+use raftlog_model::{Finding, Findings, Severity};
+use raftlog_store::node_files::NodeFiles;
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::servers::{self, Advisor};
+use raftlog_store::{Format, OpenOptions, OpenStore, Recognised, journal};
+use raftlog_vfs::{Clock, FileKind, Fs, Held};
+
 use crate::backup::file_list::FileList;
 use crate::backup::files_only::refuse_locked;
 use crate::backup::manifest::Verdict;
@@ -20,14 +28,6 @@ use crate::backup::state::is_trimmed;
 use crate::backup::{Error, Scope, io_error};
 use crate::deleted_files::stores_in_use;
 use crate::migrate::layout_file::confirmed_in;
-use crate::model::remedy::Wording;
-use crate::model::{Finding, Findings, Severity};
-use crate::store::journal;
-use crate::store::node_files::NodeFiles;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::servers::{self, Advisor};
-use crate::store::{Format, OpenOptions, OpenStore, Recognised};
-use crate::vfs::{Clock, FileKind, Fs, Held};
 use omissions::{findings_about_omissions, refuse_omitted_store_files, state_left_out};
 use stores::{LockedStores, lock_stores};
 

@@ -11,6 +11,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{Code, Finding, Findings, Severity};
+use raftlog_store::node_files::NodeFiles;
+use raftlog_store::place_of;
+use raftlog_store::servers::owner_of_directory;
+use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
+
 use crate::archive::member_place;
 use crate::backup::codec::compare_names;
 use crate::backup::file_list::{FileList, is_followed};
@@ -18,11 +24,6 @@ use crate::backup::links::{Link, reached_below, target_inside};
 use crate::backup::manifest::{Manifest, NotPacked};
 use crate::backup::names::member_name;
 use crate::live::link_target;
-use crate::model::{Code, Finding, Findings, Severity};
-use crate::store::node_files::NodeFiles;
-use crate::store::place_of;
-use crate::store::servers::owner_of_directory;
-use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// What a backup stores and records of its special files.
 #[derive(Debug, Default)]

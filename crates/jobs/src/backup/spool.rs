@@ -5,6 +5,10 @@ use std::io::{Cursor, Read};
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::{Observer, Phase};
+use raftlog_vfs::view::{Shown, View, made_up};
+use raftlog_vfs::{FileKind, Fs};
+
 use crate::archive::{BLOCK_BYTES, FileReader};
 use crate::backup::check::first_name;
 use crate::backup::extract::room_in;
@@ -13,9 +17,6 @@ use crate::backup::manifest::MANIFEST_NAME;
 use crate::backup::progress::Progress;
 use crate::backup::saved::describes_members;
 use crate::backup::{Error, io_error};
-use crate::event::{Observer, Phase};
-use crate::vfs::view::{Shown, View, made_up};
-use crate::vfs::{FileKind, Fs};
 
 /// Enough to decompress the first block, and so to see the first name.
 const READ_BYTES: u64 = 2 * BLOCK_BYTES as u64;

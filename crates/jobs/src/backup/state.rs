@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{GroupId, LogIndex};
+use raftlog_store::node_files::{NodeFiles, VOTE, state_names};
+use raftlog_store::{Recognised, Store};
+use raftlog_vfs::{FileKind, Fs};
+
 use crate::backup::uncovered;
-use crate::model::{GroupId, LogIndex};
-use crate::store::node_files::{NodeFiles, VOTE, state_names};
-use crate::store::{Recognised, Store};
-use crate::vfs::{FileKind, Fs};
 
 /// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft
 /// state, its id or its keys.

@@ -5,16 +5,17 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{GroupId, LogIndex, LogState};
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::is_reserved;
+use raftlog_store::open::app_files::usual_fastlog;
+use raftlog_store::redb::other_tables::may_have_state_in_keys;
+use raftlog_store::target::imported::{SUFFIX, export_number};
+use raftlog_store::{Format, Input, Store, with_suffix};
+use raftlog_vfs::{FileKind, Fs, parent_of};
+
 use crate::backup::is_application_data;
 use crate::compact::OLD_SUFFIX;
-use crate::model::{GroupId, LogIndex, LogState};
-use crate::store::journal::resolved;
-use crate::store::node_files::is_reserved;
-use crate::store::open::app_files::usual_fastlog;
-use crate::store::redb::other_tables::may_have_state_in_keys;
-use crate::store::target::imported::{SUFFIX, export_number};
-use crate::store::{Format, Input, Store, with_suffix};
-use crate::vfs::{FileKind, Fs, parent_of};
 
 /// The endings or whole names of configuration files, scripts, keys, locks and notes.
 const SETTINGS: [&str; 18] = [

@@ -3,15 +3,16 @@
 use std::io;
 use std::path::Path;
 
+use raftlog_model::event::{Observer, Phase};
+use raftlog_model::{Code, FaultKind, Finding, Findings, Place};
+use raftlog_vfs::{FileKind, Fs, OpenMode};
+
 use crate::archive::{BLOCK_BYTES, ContentDigester, Digester};
 use crate::backup::codec::{self, Refusal};
 use crate::backup::content::read_parts;
 use crate::backup::manifest::{DATA_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME};
 use crate::backup::progress::Progress;
 use crate::backup::{Error, io_error};
-use crate::event::{Observer, Phase};
-use crate::model::{Code, FaultKind, Finding, Findings, Place};
-use crate::vfs::{FileKind, Fs, OpenMode};
 
 /// Compares the files in `dir` with the manifest in it. Finds nothing unless `dir` is a backup.
 pub(crate) fn check_unpacked(

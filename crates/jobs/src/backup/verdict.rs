@@ -2,14 +2,15 @@
 
 use std::ops::ControlFlow;
 
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::Wording;
+use raftlog_model::{Code, Finding, Findings, Severity};
+use raftlog_store::servers::recorded_without_secrets;
+use raftlog_store::{Input, Level, StoreError};
+use raftlog_vfs::Fs;
+
 use crate::backup::{Checked, Packed, Verdict, VerdictFinding};
-use crate::event::Observer;
-use crate::model::remedy::Wording;
-use crate::model::{Code, Finding, Findings, Severity};
 use crate::node::{NodeState, damage_outside_entries};
-use crate::store::servers::recorded_without_secrets;
-use crate::store::{Input, Level, StoreError};
-use crate::vfs::Fs;
 
 /// Verifies a store for the manifest. `Break` if the observer has cancelled.
 pub(crate) fn verdict_on(

@@ -4,6 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::Finding;
+use raftlog_model::event::{Observer, Phase};
+use raftlog_store::open::recognise;
+use raftlog_store::{Format, Found, Level, OpenOptions, OpenStore, StoreError};
+use raftlog_vfs::os::OsClock;
+use raftlog_vfs::{Fs, OpenMode};
+
 use crate::archive::{Hashing, Unpacker};
 use crate::backup::check::file_input;
 use crate::backup::etcd::is_store_of_member;
@@ -14,13 +21,7 @@ use crate::backup::foreign::{
 use crate::backup::progress::Progress;
 use crate::backup::read::{Purpose, ReadResult, archive_error, read_through};
 use crate::backup::{Error, Foreign, Provenance, io_error, unpacked};
-use crate::event::{Observer, Phase};
-use crate::model::Finding;
 use crate::node::watching;
-use crate::store::open::recognise;
-use crate::store::{Format, Found, Level, OpenOptions, OpenStore, StoreError};
-use crate::vfs::os::OsClock;
-use crate::vfs::{Fs, OpenMode};
 
 /// Enough for a compressed snapshot in a zip in a tar. An archive can be made to hold itself.
 const DEPTH_MAX: usize = 3;

@@ -3,6 +3,10 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::{Observer, Phase};
+use raftlog_store::target::Target;
+use raftlog_vfs::{Fs, OpenMode};
+
 use crate::archive::{
     self, BLOCK_BYTES, Digester, End, FileSink, Fingerprint, FingerprintingWriter, HashingWriter,
     Member, MemberKind, Method, Packer, uncompressed_member,
@@ -18,9 +22,6 @@ use crate::backup::progress::Progress;
 use crate::backup::read_back::{Written, read_back};
 use crate::backup::source::LockedSource;
 use crate::backup::{Error, io_error};
-use crate::event::{Observer, Phase};
-use crate::store::target::Target;
-use crate::vfs::{Fs, OpenMode};
 
 /// A manifest that is written last cannot be compressed. It is therefore written last only if the files
 /// are at least this many times as large, so that the archive hardly grows.

@@ -11,8 +11,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::store::target::privacy::{GROUP_BITS, Guard, ROOT, allowed_mode, guards_above};
-use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
+use raftlog_store::target::privacy::{GROUP_BITS, Guard, ROOT, allowed_mode, guards_above};
+use raftlog_vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 const GROUP_READ: u32 = 0o040;
 const GROUP_WRITE: u32 = 0o020;

@@ -3,14 +3,15 @@
 
 use std::path::Path;
 
+use raftlog_model::event::Unobserved;
+use raftlog_store::Barrier;
+use raftlog_store::target::placeholder;
+use raftlog_vfs::{FileKind, Fs};
+
 use crate::change::files::{failed, is_dir, kind_of};
 use crate::change::inventory::{FileDigest, Progress, digest_of_file};
 use crate::change::spot::Spot;
 use crate::change::{Change, Error, Log, Node};
-use crate::event::Unobserved;
-use crate::store::Barrier;
-use crate::store::target::placeholder;
-use crate::vfs::{FileKind, Fs};
 
 /// A path that gets a barrier while the files of the node are swapped.
 pub(super) struct BarrierPlace {

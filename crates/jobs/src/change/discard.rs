@@ -11,6 +11,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::Observer;
+use raftlog_store::journal::{Recorded, Status, parse_name, resolved};
+use raftlog_store::target::{CHANGES_FOLDER, remove_tree};
+use raftlog_store::{unused_name, with_suffix};
+use raftlog_vfs::{FileKind, Fs, parent_of};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -23,11 +28,6 @@ use crate::change::reversal::reverted_by;
 use crate::change::trust::check_trust;
 use crate::change::work_dirs::{OLD, remove_work_dir, suffix_at};
 use crate::change::{Error, ImportedStore, Node};
-use crate::event::Observer;
-use crate::store::journal::{Recorded, Status, parse_name, resolved};
-use crate::store::target::{CHANGES_FOLDER, remove_tree};
-use crate::store::{unused_name, with_suffix};
-use crate::vfs::{FileKind, Fs, parent_of};
 
 /// The `result` object in the JSON output of `discard`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -185,7 +185,7 @@ impl Node {
         beside.retain(|path| !kept.contains(path));
         kept.extend(beside.iter().cloned());
         if let Some((path, holder)) = fs.writer_of_any(&files_below(fs, &kept)?) {
-            return Err(crate::store::StoreError::Locked { path, holder }.into());
+            return Err(raftlog_store::StoreError::Locked { path, holder }.into());
         }
 
         let live = self.changes.iter().filter(|change| change.status != Status::Reverted);

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use crate::event::Stopped;
-use crate::model::IoError;
-use crate::model::change::Losses;
-use crate::store::{OpenError, StoreError};
-use crate::vfs::Holder;
+use raftlog_model::IoError;
+use raftlog_model::change::Losses;
+use raftlog_model::event::Stopped;
+use raftlog_store::{OpenError, StoreError};
+use raftlog_vfs::Holder;
 
 /// Why a node was not changed. Only after [`Error::Unfinished`] is it different from before.
 #[derive(Debug, thiserror::Error)]

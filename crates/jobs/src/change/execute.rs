@@ -3,6 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_store::journal::{Journal, JournalPath, Recorded, Status, VERSION};
+use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of};
+
 use crate::change::access::IntendedAccess;
 use crate::change::files::{failed, files_below, is_within, paths_below};
 use crate::change::interrupted::settle;
@@ -13,10 +18,6 @@ use crate::change::switch::{self, Direction};
 use crate::change::trust::foreign_path;
 use crate::change::work_dirs::{WorkDirs, remove_results, remove_work_dir, share};
 use crate::change::{Change, Changed, Effect, Error, Lease, Origin};
-use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::store::journal::{Journal, JournalPath, Recorded, Status, VERSION};
-use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
 impl Lease<'_> {
     /// Carries out `change`, if it loses no more than is `allowed`. Only the gate calls this.

@@ -7,14 +7,15 @@ use std::io;
 use std::ops::{Deref, Range};
 use std::path::{Path, PathBuf};
 
+use raftlog_model::IoError;
+use raftlog_model::bytes::set_len;
+use raftlog_model::event::Observer;
+use raftlog_store::node_files::is_reserved;
+use raftlog_store::target::privacy::{ALL_BITS, copy_access};
+use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of, read_exact_at};
+
 use crate::change::Error;
 use crate::change::inventory::{BLOCK_BYTES, Progress, digest_of_file, for_each_block};
-use crate::event::Observer;
-use crate::model::IoError;
-use crate::model::bytes::set_len;
-use crate::store::node_files::is_reserved;
-use crate::store::target::privacy::{ALL_BITS, copy_access};
-use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of, read_exact_at};
 
 /// The executor refuses a directory with more names below it than this.
 pub(super) const NAMES_MAX: usize = 100_000;

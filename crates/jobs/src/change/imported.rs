@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use raftlog_store::target::placeholder::Placeholder;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::change::Node;
 use crate::change::discard::size_of;
 use crate::change::files::text;
-use crate::store::target::placeholder::Placeholder;
 
 /// The application's old store, from a copy of which a rollback with `export_to` starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -4,6 +4,13 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+use raftlog_model::change::{Action, Losses};
+use raftlog_model::event::Observer;
+use raftlog_store::open::app_files::usual_fastlog;
+use raftlog_store::open::recognise;
+use raftlog_store::target::placeholder::{self, Placeholder};
+use raftlog_store::{Format, Found, OpenOptions, Recognised, servers};
+use raftlog_vfs::{Fs, parent_of};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::change::files::{children, exists, failed};
@@ -11,13 +18,6 @@ use crate::change::inventory::Inventory;
 use crate::change::plan::targets_of;
 use crate::change::rollback_place::rollback_place;
 use crate::change::{Change, Error, Lease, Log, Node};
-use crate::event::Observer;
-use crate::model::change::{Action, Losses};
-use crate::store::open::app_files::usual_fastlog;
-use crate::store::open::recognise;
-use crate::store::target::placeholder::{self, Placeholder};
-use crate::store::{Format, Found, OpenOptions, Recognised, servers};
-use crate::vfs::{Fs, parent_of};
 
 /// The action that takes the redb log at `log` out of use. Its path must not be left free, because the old
 /// application would start there with an empty log.

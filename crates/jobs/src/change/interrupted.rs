@@ -2,14 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::journal::{Journal, Swap};
+use raftlog_store::target::remove_tree;
+use raftlog_store::with_suffix;
+use raftlog_vfs::{FileKind, Fs, parent_of};
+
 use crate::change::Error;
 use crate::change::barrier::{is_barrier, is_marker};
 use crate::change::files::{Unsynced, exists, failed, files_below, kind_of};
 use crate::change::switch::{Direction, PARTIAL_SUFFIX, batches, finish_exchange};
-use crate::store::journal::{Journal, Swap};
-use crate::store::target::remove_tree;
-use crate::store::with_suffix;
-use crate::vfs::{FileKind, Fs, parent_of};
 
 /// Completes half-done exchanges, and removes incomplete or outdated copies. The renames of the
 /// interrupted run are synced, so that no later rename can reach the disk before them.

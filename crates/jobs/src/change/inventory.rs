@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::bytes::{first_nonzero, set_len};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_store::target::CHANGES_FOLDER;
+use raftlog_vfs::{Fs, OpenMode, read_exact_at};
 use xxhash_rust::xxh3::{Xxh3, xxh3_128_with_seed};
 
 use crate::change::Error;
 use crate::change::barrier::marker;
 use crate::change::files::{failed, files_below, moved, total_bytes};
-use crate::event::{Meter, Observer, Phase};
-use crate::model::bytes::{first_nonzero, set_len};
-use crate::store::target::CHANGES_FOLDER;
-use crate::vfs::{Fs, OpenMode, read_exact_at};
 
 /// Small enough to stay in the processor's cache between a read and its use. Digests in journals and
 /// fingerprints depend on this number.

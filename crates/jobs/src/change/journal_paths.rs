@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::store::journal::{Journal, Swap};
+use raftlog_store::journal::{Journal, Swap};
 
 /// The files that the node no longer has after the change.
 pub(super) fn kept_files(journal: &Journal) -> impl Iterator<Item = &Path> {

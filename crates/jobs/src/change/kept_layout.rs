@@ -3,13 +3,14 @@
 use std::io;
 use std::path::Path;
 
+use raftlog_store::journal::{self, KeptLayouts};
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::{Format, with_suffix};
+use raftlog_vfs::{Fs, OpenMode, Owner, parent_of};
+
 use crate::change::files::failed;
 use crate::change::work_dirs::{let_group_add_changes, share};
 use crate::change::{Error, Node};
-use crate::store::journal::{self, KeptLayouts};
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::{Format, with_suffix};
-use crate::vfs::{Fs, OpenMode, Owner, parent_of};
 
 /// Durably records `layout` for the log at the path `below_home`. The new files get this `owner`.
 pub(crate) fn keep_layout(

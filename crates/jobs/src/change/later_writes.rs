@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::store::journal::Recorded;
-use crate::vfs::{Fs, parent_of};
+use raftlog_store::journal::Recorded;
+use raftlog_vfs::{Fs, parent_of};
 
 pub(crate) const SCRIPT: &str = "later-writes.sh";
 /// An empty file in the place of a script that could not be written.

@@ -8,18 +8,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlog_store::journal::resolved;
+use raftlog_store::open::lock_shared;
+use raftlog_store::target::CHANGES_FOLDER;
+use raftlog_store::{OpenStore, StoreError};
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Clock, Fs, Held, parent_of};
+
 use crate::change::files::{exists, files_below};
 use crate::change::inventory::Inventory;
 use crate::change::work_dirs::{self, WorkDirs};
 use crate::change::{Error, Node};
 use crate::deleted_files::stores_in_use;
 use crate::rehearsal;
-use crate::store::journal::resolved;
-use crate::store::open::lock_shared;
-use crate::store::target::CHANGES_FOLDER;
-use crate::store::{OpenStore, StoreError};
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Clock, Fs, Held, parent_of};
 
 /// Of the files in one folder, this many are locked, from the last name backwards.
 /// The names of segments sort before those of the files that servers lock, and etcd always locks its
@@ -128,7 +129,7 @@ impl<'c> Lease<'c> {
             return Ok(anchor.join(CHANGES_FOLDER).with_extension(work_dirs::RESULT));
         }
         let first = self.work.at(&anchor)?.join(work_dirs::RESULT);
-        Ok(crate::store::unused_name(self.node.fs(), &first, ""))
+        Ok(raftlog_store::unused_name(self.node.fs(), &first, ""))
     }
 
     /// For a dry run whose plan has passed the gate. From now on, all that is written to the node stays in

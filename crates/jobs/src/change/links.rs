@@ -3,11 +3,12 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::journal::{Recorded, Status, resolved};
+use raftlog_store::servers::may_be_application;
+use raftlog_vfs::{FileKind, parent_of};
+
 use crate::change::files::text;
 use crate::change::{Change, Changed, Node};
-use crate::store::journal::{Recorded, Status, resolved};
-use crate::store::servers::may_be_application;
-use crate::vfs::{FileKind, parent_of};
 
 /// In a node with more names, every path outside it counts as linked.
 const NAMES_MAX: usize = 100_000;

@@ -66,12 +66,12 @@ mod work_dirs;
 
 use std::path::PathBuf;
 
+use raftlog_model::change::{Action, Losses};
+use raftlog_store::journal::{GroupEnd, Recorded, Status};
+use raftlog_store::redb::described::ConfirmedLayout;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::change::{Action, Losses};
-use crate::store::journal::{GroupEnd, Recorded, Status};
-use crate::store::redb::described::ConfirmedLayout;
 use files::text;
 use journal_paths::{changed_paths, kept_files};
 
@@ -112,7 +112,7 @@ pub struct Change {
     pub keep_in: Option<PathBuf>,
     /// The owner and mode of the new files, if the node has no file that shows them.
     #[doc(hidden)]
-    pub ownership: Option<crate::store::target::Ownership>,
+    pub ownership: Option<raftlog_store::target::Ownership>,
     /// The modes that a backup records for the new files.
     #[doc(hidden)]
     pub recorded_modes: RecordedModes,
@@ -120,13 +120,13 @@ pub struct Change {
     pub(crate) lineage: Lineage,
     /// What the node must be able to do afterwards.
     pub(crate) goal: Goal,
-    /// See [`Journal::position`](crate::store::journal::Journal::position).
+    /// See [`Journal::position`](raftlog_store::journal::Journal::position).
     pub(crate) position: Option<String>,
-    /// See [`Journal::ends`](crate::store::journal::Journal::ends).
+    /// See [`Journal::ends`](raftlog_store::journal::Journal::ends).
     pub(crate) ends: Vec<GroupEnd>,
-    /// See [`Journal::keeps_ends`](crate::store::journal::Journal::keeps_ends).
+    /// See [`Journal::keeps_ends`](raftlog_store::journal::Journal::keeps_ends).
     pub(crate) keeps_ends: bool,
-    /// See [`Journal::needs_leader`](crate::store::journal::Journal::needs_leader).
+    /// See [`Journal::needs_leader`](raftlog_store::journal::Journal::needs_leader).
     pub(crate) needs_leader: bool,
     /// Whether all new files are copies that raftlog has made of the node's sound files.
     pub(crate) converts: bool,
@@ -143,16 +143,16 @@ pub struct Change {
     pub(crate) replaces_unread_data: bool,
     /// The groups without entries whose marker the operator has given up. Only that marker shows how far
     /// such a group has come. The consent covers no other group.
-    pub(crate) groups_that_lose_position: Vec<crate::model::GroupId>,
+    pub(crate) groups_that_lose_position: Vec<raftlog_model::GroupId>,
     /// Whether a restore replaces a file besides the log.
     pub(crate) replaces_other_file: bool,
     /// The files that a restore gives other contents, and that no comparison of the logs covers.
     pub(crate) replaced_files: Vec<PathBuf>,
-    /// See [`Journal::redb_layout`](crate::store::journal::Journal::redb_layout).
+    /// See [`Journal::redb_layout`](raftlog_store::journal::Journal::redb_layout).
     pub(crate) redb_layout: Option<ConfirmedLayout>,
-    /// See [`Journal::is_unconfirmed`](crate::store::journal::Journal::is_unconfirmed).
+    /// See [`Journal::is_unconfirmed`](raftlog_store::journal::Journal::is_unconfirmed).
     pub(crate) is_unconfirmed: bool,
-    /// See [`Journal::fastlog_id`](crate::store::journal::Journal::fastlog_id).
+    /// See [`Journal::fastlog_id`](raftlog_store::journal::Journal::fastlog_id).
     pub(crate) fastlog_id: Option<String>,
     /// Which of its logs the node continues with. The job has compared the other logs with this log.
     pub(crate) current_log: Option<PathBuf>,
@@ -326,7 +326,7 @@ pub struct Changed {
     /// In a dry run: the warnings and errors that the check after the change would report.
     #[serde(skip)]
     #[doc(hidden)]
-    pub foreseen: Vec<crate::model::Finding>,
+    pub foreseen: Vec<raftlog_model::Finding>,
     /// Whether a dry run has judged only the plan, and not the new files.
     #[serde(skip)]
     #[doc(hidden)]

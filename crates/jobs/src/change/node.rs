@@ -3,19 +3,20 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::Code;
+use raftlog_store::journal::{self, Recorded, Status, resolved};
+use raftlog_store::node_files::{NodeFiles, Role, is_application_file};
+use raftlog_store::open::app_files::app_files_at;
+use raftlog_store::open::recognise;
+use raftlog_store::servers::usual_format_at;
+use raftlog_store::target::CHANGES_FOLDER;
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Format, Found, Input, OpenError, OpenOptions, Recognised, StoreError};
+use raftlog_vfs::{Fs, Held, LockError, parent_of};
+
 use crate::change::Error;
 use crate::change::files::{children, failed, files_below, is_dir, is_file, is_newer};
 use crate::change::trust::own_changed_paths;
-use crate::model::Code;
-use crate::store::journal::{self, Recorded, Status, resolved};
-use crate::store::node_files::{NodeFiles, Role, is_application_file};
-use crate::store::open::app_files::app_files_at;
-use crate::store::open::recognise;
-use crate::store::servers::usual_format_at;
-use crate::store::target::CHANGES_FOLDER;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Found, Input, OpenError, OpenOptions, Recognised, StoreError};
-use crate::vfs::{Fs, Held, LockError, parent_of};
 
 /// A log, which need not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,15 +13,16 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Action;
+use raftlog_store::journal::{Access, Handover, JournalPath, resolved};
+use raftlog_store::target::{CHANGES_FOLDER, wal_placeholder};
+use raftlog_store::{Format, Recognised};
+use raftlog_vfs::{FileKind, parent_of};
+
 use crate::change::barrier::{BarrierPlace, barrier_places};
 use crate::change::files::{children, exists, failed, is_dir, is_file, kind_of, tree};
 use crate::change::spot::Spot;
 use crate::change::{Change, Error, Lineage, Log, Node};
-use crate::model::change::Action;
-use crate::store::journal::{Access, Handover, JournalPath, resolved};
-use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
-use crate::store::{Format, Recognised};
-use crate::vfs::{FileKind, parent_of};
 
 /// The new contents of a path.
 #[derive(Clone, Debug)]

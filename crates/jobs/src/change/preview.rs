@@ -4,15 +4,16 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::change::Action;
+use raftlog_model::event::Observer;
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Fs, OpenMode, Vfs, VfsFile, parent_of};
+
 use crate::archive::{BLOCK_BYTES, FileReader, decompressing};
 use crate::change::files::{Unsynced, failed};
 use crate::change::inventory::Progress;
 use crate::change::plan::{Content, Plan};
 use crate::change::{Change, Error, Node};
-use crate::event::Observer;
-use crate::model::change::Action;
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Fs, OpenMode, Vfs, VfsFile, parent_of};
 
 /// A node after a change.
 pub(crate) struct Preview {

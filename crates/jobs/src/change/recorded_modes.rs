@@ -8,16 +8,17 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::IoError;
+use raftlog_store::StoreError;
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::NodeFiles;
+use raftlog_store::target::CHANGES_FOLDER;
+use raftlog_store::target::privacy::{GROUP_BITS, Guard, allowed_mode, guards_above};
+use raftlog_vfs::{FileKind, Fs, Metadata, Owner, has_file_system_name};
+
 use crate::change::access::{ServerAccess, group_can_read, group_sharing};
 use crate::change::files::moved;
 use crate::change::{Action, Node};
-use crate::model::IoError;
-use crate::store::StoreError;
-use crate::store::journal::resolved;
-use crate::store::node_files::NodeFiles;
-use crate::store::target::CHANGES_FOLDER;
-use crate::store::target::privacy::{GROUP_BITS, Guard, allowed_mode, guards_above};
-use crate::vfs::{FileKind, Fs, Metadata, Owner, has_file_system_name};
 
 /// raftlog must be able to move files in and out of a directory.
 const DIR_MODE_MIN: u32 = 0o700;

@@ -8,6 +8,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::Observer;
+use raftlog_store::journal::{Journal, Recorded, Status};
+use raftlog_vfs::{Fs, parent_of};
+
 use crate::change::files::{exists, failed, is_within, total_bytes};
 use crate::change::interrupted::{
     displaced_by_barriers, is_between_renames, is_blocked, only_barriers_remain, settle,
@@ -17,9 +21,6 @@ use crate::change::journal_paths::{changed_paths, kept_files, returning_files};
 use crate::change::switch::{self, Direction};
 use crate::change::trust::check_trust;
 use crate::change::{Changed, Effect, Error, Lease, Origin};
-use crate::event::Observer;
-use crate::store::journal::{Journal, Recorded, Status};
-use crate::vfs::{Fs, parent_of};
 
 impl Lease<'_> {
     /// Whether the last change came from `origin`, and the node is still as that change left it.

@@ -8,17 +8,18 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Action;
+use raftlog_store::journal::{Recorded, Status};
+use raftlog_store::open::recognise;
+use raftlog_store::{Found, OpenOptions};
+use raftlog_vfs::FileKind;
+
 use crate::change::discard::kept_at;
 use crate::change::files::{
     children, exists, files_below, is_newer, is_within, kind_of, paths_below,
 };
 use crate::change::journal_paths::{OldFile, changed_paths, returning_files};
 use crate::change::{Change, Error, Goal, Lineage, Log, Node, REVERT};
-use crate::model::change::Action;
-use crate::store::journal::{Recorded, Status};
-use crate::store::open::recognise;
-use crate::store::{Found, OpenOptions};
-use crate::vfs::FileKind;
 
 /// A log that a change has replaced.
 pub(crate) struct KeptLog {

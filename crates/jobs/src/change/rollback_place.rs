@@ -12,11 +12,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::store::journal::resolved;
-use crate::store::open::app_files::{AppFiles, app_files_at, is_same_place, namesake};
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Recognised, StoreError, quoted_path};
-use crate::vfs::{Fs, parent_of};
+use raftlog_store::journal::resolved;
+use raftlog_store::open::app_files::{AppFiles, app_files_at, is_same_place, namesake};
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Recognised, StoreError, quoted_path};
+use raftlog_vfs::{Fs, parent_of};
 
 /// Where the rollback of the FastLog `own` is installed.
 ///

@@ -6,9 +6,10 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::Format;
+use raftlog_vfs::parent_of;
+
 use crate::change::Node;
-use crate::store::Format;
-use crate::vfs::parent_of;
 
 /// A path of a node, with its links resolved.
 #[derive(Clone, Debug)]

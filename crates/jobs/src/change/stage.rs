@@ -9,6 +9,11 @@
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
+use raftlog_store::journal::{Journal, JournalPath, Swap};
+use raftlog_store::target::{Ownership, wal_placeholder};
+use raftlog_store::with_suffix;
+use raftlog_vfs::{FileKind, Fs, OpenMode, Owner, parent_of};
+
 use crate::change::access::IntendedAccess;
 use crate::change::barrier::{BarrierPlace, marker};
 use crate::change::files::{copy_contents, exists, failed, files_below, kind_of, moved, tree};
@@ -18,10 +23,6 @@ use crate::change::preview::{apply_edits, decompress};
 use crate::change::spot::Spot;
 use crate::change::work_dirs::{BARRIERS, NEW, OLD, WorkDirs};
 use crate::change::{Change, Error, Node};
-use crate::store::journal::{Journal, JournalPath, Swap};
-use crate::store::target::{Ownership, wal_placeholder};
-use crate::store::with_suffix;
-use crate::vfs::{FileKind, Fs, OpenMode, Owner, parent_of};
 
 /// The incoming or the outgoing side of a swap: where the file is outside the node, and its kind.
 type Side = Option<(PathBuf, FileKind)>;

@@ -14,13 +14,14 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
+use raftlog_model::event::Observer;
+use raftlog_store::journal::{Access, Journal, Swap};
+use raftlog_store::target::{remove_tree, sync_attributes};
+use raftlog_store::{unused_name, with_suffix};
+use raftlog_vfs::{FileKind, Fs, OpenMode, Owner, have_same_bytes, parent_of};
+
 use crate::change::Error;
 use crate::change::files::{Unsynced, duplicate, exists, failed, kind_of};
-use crate::event::Observer;
-use crate::store::journal::{Access, Journal, Swap};
-use crate::store::target::{remove_tree, sync_attributes};
-use crate::store::{unused_name, with_suffix};
-use crate::vfs::{FileKind, Fs, OpenMode, Owner, have_same_bytes, parent_of};
 
 /// Ends the name of a copy until it is complete.
 pub(super) const PARTIAL_SUFFIX: &str = ".raftlog.partial";
@@ -113,7 +114,7 @@ fn set_access(fs: &dyn Fs, path: &Path, access: Access) -> Result<(), Error> {
 struct Unstoppable<'o>(&'o mut dyn Observer);
 
 impl Observer for Unstoppable<'_> {
-    fn on(&mut self, event: &crate::event::Event) -> std::ops::ControlFlow<()> {
+    fn on(&mut self, event: &raftlog_model::event::Event) -> std::ops::ControlFlow<()> {
         let _ignored = self.0.on(event);
         std::ops::ControlFlow::Continue(())
     }

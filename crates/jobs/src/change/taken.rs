@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::Observer;
+use raftlog_vfs::{FileKind, Fs};
+
 use crate::change::files::{kind_of, moved, total_bytes, tree};
 use crate::change::inventory::{Progress, digest_of_file};
 use crate::change::plan::{Content, Plan, targets_of};
 use crate::change::{Change, Error, Node};
-use crate::event::Observer;
-use crate::vfs::{FileKind, Fs};
 
 /// A file or link that a change removes or replaces.
 pub(crate) struct Taken {

@@ -7,11 +7,12 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::journal::{Recorded, Status, resolved};
+use raftlog_vfs::{Fs, parent_of};
+
 use crate::change::files::failed;
 use crate::change::work_dirs::suffix_of;
 use crate::change::{Error, Node};
-use crate::store::journal::{Recorded, Status, resolved};
-use crate::vfs::{Fs, parent_of};
 
 /// A work directory of `change` which shows that the node had another path when the change was made.
 fn work_dir_of_original(change: &Recorded) -> Option<&Path> {

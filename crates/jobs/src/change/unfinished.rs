@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftlog_model::event::Observer;
+use raftlog_store::servers::space::unfinished_snapshots;
+use raftlog_store::target::remove_tree;
+use raftlog_store::with_suffix;
+use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
+
 use crate::change::discard::{size_of, target_is_discarded};
 use crate::change::files::{failed, files_below, kind_of, text};
 use crate::change::{Discarded, Error, Lease, Node};
-use crate::event::Observer;
-use crate::store::servers::space::unfinished_snapshots;
-use crate::store::target::remove_tree;
-use crate::store::with_suffix;
-use crate::vfs::{Clock, FileKind, Fs, parent_of};
 
 /// A running server may still be writing a snapshot whose files are younger than this.
 const AT_REST: Duration = Duration::from_secs(60);

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_store::journal::{parse_name, resolved};
+use raftlog_store::target::privacy::{Guard, allowed_mode, guards_above};
+use raftlog_store::target::{CHANGES_FOLDER, remove_tree};
+use raftlog_vfs::{Fs, Metadata, Owner, parent_of};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::change::files::{Unsynced, exists, failed, files_below};
 use crate::change::{Error, Node};
-use crate::store::journal::{parse_name, resolved};
-use crate::store::target::privacy::{Guard, allowed_mode, guards_above};
-use crate::store::target::{CHANGES_FOLDER, remove_tree};
-use crate::vfs::{Fs, Metadata, Owner, parent_of};
 
 /// The folder for the files that leave the node.
 pub(super) const OLD: &str = "old";

@@ -4,12 +4,13 @@
 //! members stay: an address with a known id moves that member, and new ids are accepted only as a whole
 //! list. No two members may share an address, and a node whose files fix its id must keep that id.
 
+use raftlog_model::{Code, Server, Suffrage};
+use raftlog_store::Owner;
+use raftlog_store::servers::{Recovers, is_uuid};
+
 use crate::compare::nodes::{Comparison, GroupVerdict, NodeView};
 use crate::compare::recover::{Refusal, one_history, recorded_id};
-use crate::model::{Code, Server, Suffrage};
 use crate::node::NodeState;
-use crate::store::Owner;
-use crate::store::servers::{Recovers, is_uuid};
 
 const DOUBTS_ABOUT_MEMBERS: [Code; 2] = [Code::DOUBTFUL_MEMBERS, Code::MEMBER_LISTS_DIFFER];
 

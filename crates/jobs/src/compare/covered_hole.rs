@@ -1,10 +1,11 @@
 //! Recognises a copy from which `migrate` has left out the entries before a hole.
 
+use raftlog_model::LogIndex;
+use raftlog_model::event::Observer;
+use raftlog_store::{Input, Level, Store};
+
 use crate::compare::Error;
-use crate::event::Observer;
-use crate::model::LogIndex;
 use crate::node::NodeState;
-use crate::store::{Input, Level, Store};
 
 /// The first entry of the one store, if it begins right after a hole of the other,
 /// which a snapshot covers. No server needs the entries before such a hole.

@@ -6,13 +6,14 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use raftlog_model::GroupId;
+use raftlog_store::embedded::RedbPlace;
+use raftlog_store::open::app_files::has_no_rows;
+use raftlog_store::redb::SignOfNoGroup;
+use raftlog_store::{Format, Store};
+use raftlog_vfs::Fs;
+
 use crate::compare::summary::Summary;
-use crate::model::GroupId;
-use crate::store::embedded::RedbPlace;
-use crate::store::open::app_files::has_no_rows;
-use crate::store::redb::SignOfNoGroup;
-use crate::store::{Format, Store};
-use crate::vfs::Fs;
 
 /// Whether the `node`, in which no log was found, has an intact redb file without entries where the other nodes
 /// have their `logs`. A node that has lost that file has not, even if its state machine is in redb too.

@@ -1,9 +1,10 @@
 //! Decides which fields `diff` compares: those that both formats can hold, minus those that the
 //! operator ignores.
 
+use raftlog_model::{EntryFields, Field, LogState, StateDifference, StateFields};
+use raftlog_store::{Profile, VoteForm};
+
 use crate::compare::Error;
-use crate::model::{EntryFields, Field, LogState, StateDifference, StateFields};
-use crate::store::{Profile, VoteForm};
 
 /// The fields that are compared.
 #[derive(Debug)]

@@ -4,18 +4,19 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::thread::Scope;
 
+use raftlog_model::event::{Meter, Observer};
+use raftlog_model::{
+    AppendTime, EntryRef, Field, Findings, GroupId, IndexRange, LogIndex, LogState, Selection,
+    StateDifference,
+};
+use raftlog_store::ahead::Ahead;
+use raftlog_store::redb::described::own_records::{as_keys_of, has_own_records};
+use raftlog_store::{Store, StoreError};
+
 use crate::archive::Sha;
 use crate::compare::fields::ComparedFields;
 use crate::compare::side_by_side::read_side_by_side;
 use crate::compare::{Error, FirstDifference, GroupDifference};
-use crate::event::{Meter, Observer};
-use crate::model::{
-    AppendTime, EntryRef, Field, Findings, GroupId, IndexRange, LogIndex, LogState, Selection,
-    StateDifference,
-};
-use crate::store::ahead::Ahead;
-use crate::store::redb::described::own_records::{as_keys_of, has_own_records};
-use crate::store::{Store, StoreError};
 
 /// One of the stores, and the damage that was found in it.
 pub(super) struct Side<'s> {

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path};
 
 use encoding_rs::UTF_8;
+use raftlog_model::{GroupId, Server, Suffrage};
 use serde::Deserialize;
-
-use crate::model::{GroupId, Server, Suffrage};
 
 /// The template for 100,000 groups has a quarter of this.
 pub const BYTES_MAX: u64 = 64 << 20;

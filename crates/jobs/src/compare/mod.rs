@@ -59,17 +59,16 @@ pub mod summary;
 
 use std::collections::BTreeSet;
 
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase, Stopped};
+use raftlog_model::{Findings, GroupId, LogIndex, LogState, Selection};
+use raftlog_store::embedded::{Marks, Rollback};
+use raftlog_store::redb::{has_known_terms, has_unknown_vote};
+use raftlog_store::{Store, StoreError};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::compare::fields::ComparedFields;
 use crate::compare::group::{Differ, GroupPair, GroupStates, Side};
-use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::model::{Findings, GroupId, LogIndex, LogState, Selection};
-use crate::store::embedded::Marks;
-use crate::store::embedded::Rollback;
-use crate::store::redb::{has_known_terms, has_unknown_vote};
-use crate::store::{Store, StoreError};
 
 /// What is compared.
 #[derive(Clone, Debug)]

@@ -94,20 +94,14 @@ mod without_groups;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-pub use comparison::{Comparison, Obstacles, Standing};
-#[doc(hidden)]
-pub use empty_voters::NoRestart;
-#[doc(hidden)]
-pub use no_recovery::NoRecovery;
-pub use outlines::{Untold, UntoldKind};
-pub(crate) use procedures::START_IN_ORDER;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::Wording;
+use raftlog_model::{
+    Code, Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, SnapshotView, Term,
+};
+use raftlog_store::journal::GroupEnd;
 use schemars::JsonSchema;
 use serde::Serialize;
-#[doc(hidden)]
-pub use shards::ShardedRecovery;
-#[doc(hidden)]
-pub use status::{ClusterStatus, Concern};
-pub use subject::Compared;
 
 use crate::compare::Error;
 use crate::compare::members_file::MembersFile;
@@ -115,13 +109,20 @@ use crate::compare::nodes::histories::Histories;
 use crate::compare::nodes::roster::Roster;
 use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::summary::Traits;
-use crate::event::Observer;
-use crate::model::remedy::Wording;
-use crate::model::{
-    Code, Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, SnapshotView, Term,
-};
 use crate::node::{Log, NodeState, is_placeholder};
-use crate::store::journal::GroupEnd;
+
+pub use comparison::{Comparison, Obstacles, Standing};
+#[doc(hidden)]
+pub use empty_voters::NoRestart;
+#[doc(hidden)]
+pub use no_recovery::NoRecovery;
+pub use outlines::{Untold, UntoldKind};
+pub(crate) use procedures::START_IN_ORDER;
+#[doc(hidden)]
+pub use shards::ShardedRecovery;
+#[doc(hidden)]
+pub use status::{ClusterStatus, Concern};
+pub use subject::Compared;
 
 /// Runs steps 1 to 5. Compares only `group`, if it is given.
 pub(crate) fn compare_nodes(

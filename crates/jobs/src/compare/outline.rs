@@ -8,11 +8,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlog_model::{Dialect, EntryRef, IndexRange, LogIndex, Term};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::decode::meaning;
 use crate::decode::order::Digests;
-use crate::model::{Dialect, EntryRef, IndexRange, LogIndex, Term};
 
 /// Consecutive entries of one term.
 pub(super) type Run = (IndexRange, Term);

@@ -13,15 +13,15 @@ mod survivor;
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{IndexRange, LogIndex, Server, Suffrage, Term};
+use raftlog_store::Owner;
+use raftlog_store::servers::questions::{PeersJson, RecoveryStep};
+use raftlog_store::servers::{self, Recovers, UNKNOWN_PROGRAM};
+use raftlog_vfs::Fs;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::compare::nodes::ShardedRecovery;
-use crate::model::{IndexRange, LogIndex, Server, Suffrage, Term};
-use crate::store::Owner;
-use crate::store::servers::questions::{PeersJson, RecoveryStep};
-use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
-use crate::vfs::Fs;
 
 pub(crate) use choice::{choose_survivor, lone_copy, one_history, renamed_voter, startable};
 pub use survivor::Survivor;

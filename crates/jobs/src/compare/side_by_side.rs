@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use raftlog_model::event::{Meter, Observer, Stopped};
+use raftlog_model::{EntryRef, LogIndex};
+use raftlog_store::EntryBatch;
+use raftlog_store::ahead::Ahead;
+
 use crate::compare::Error;
 use crate::compare::group::Side;
-use crate::event::{Meter, Observer, Stopped};
-use crate::model::{EntryRef, LogIndex};
-use crate::store::EntryBatch;
-use crate::store::ahead::Ahead;
 
 /// For each store, its entry at one index. At least one store has an entry there.
 pub(super) type Row<'r> = [Option<EntryRef<'r>>];

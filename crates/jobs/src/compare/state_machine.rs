@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use raftlog_store::redb::other_tables::{Whereabouts, other_keys, whereabouts, without_other_keys};
+use raftlog_store::{Format, Store};
+
 use crate::compare::group::GroupStates;
-use crate::store::redb::other_tables::{Whereabouts, other_keys, whereabouts, without_other_keys};
-use crate::store::{Format, Store};
 
 /// Whether one store is a FastLog, and the other a redb file that also holds a state machine. Only
 /// the redb file then has current values for the keys of that state machine.

@@ -2,14 +2,15 @@
 
 use std::sync::LazyLock;
 
-use super::*;
-use crate::event::Unobserved;
-use crate::model::{
+use raftlog_model::event::Unobserved;
+use raftlog_model::{
     AppendInstant, AppendTime, ByteOrder, Code, FaultKind, Finding, LogState, SharedBytes,
     SnapshotNote, StableValue, Term, TimeForm, Zone,
 };
-use crate::store::memory::{EVERYTHING, MemoryStore, entry, located};
-use crate::store::{Holds, Profile};
+use raftlog_store::memory::{EVERYTHING, MemoryStore, entry, located};
+use raftlog_store::{Holds, Profile};
+
+use super::*;
 
 /// A format that cannot store append times, extensions, snapshots and the commit index.
 static LIMITED: LazyLock<Profile> = LazyLock::new(|| Profile {
@@ -63,10 +64,10 @@ fn equal_stores_are_identical_and_counted() {
 fn every_entry_field_is_compared_unless_it_is_ignored() {
     let time =
         AppendInstant { unix_seconds: 7, nanoseconds: 8, form: TimeForm::Old, zone: Zone::Utc };
-    type Change = Box<dyn Fn(&mut crate::model::Entry)>;
+    type Change = Box<dyn Fn(&mut raftlog_model::Entry)>;
     let changes: Vec<(&str, Change)> = vec![
         ("term", Box::new(|entry| entry.term = Term(9))),
-        ("kind", Box::new(|entry| entry.kind = crate::model::EntryKind::Noop)),
+        ("kind", Box::new(|entry| entry.kind = raftlog_model::EntryKind::Noop)),
         ("payload", Box::new(|entry| entry.payload = Some(vec![1].into()))),
         ("extensions", Box::new(|entry| entry.extra.extensions = Some(vec![1].into()))),
         ("appended-at", Box::new(move |entry| entry.extra.appended_at = AppendTime::At(time))),

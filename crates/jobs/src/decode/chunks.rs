@@ -1,8 +1,8 @@
 //! Joins the chunks of a large request, given any one of them.
 
-use crate::model::{Entry, LogIndex};
-use crate::store::servers::decoders::{Chunk, Decoder, Headline};
-use crate::store::servers::undo::ReadEntry;
+use raftlog_model::{Entry, LogIndex};
+use raftlog_store::servers::decoders::{Chunk, Decoder, Headline};
+use raftlog_store::servers::undo::ReadEntry;
 
 /// A leader appends the chunks of a request at once, so few other entries get between two of them.
 const DISTANCE_MAX: usize = 4_096;

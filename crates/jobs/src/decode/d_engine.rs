@@ -1,9 +1,9 @@
 //! Decodes what the Raft library d-engine writes into its log: membership changes, and the commands
 //! of its built-in key-value store. Both are protobuf messages.
 
+use raftlog_model::bytes::{Field, fields};
 use serde_json::{Map, Value, json};
 
-use crate::bytes::{Field, fields};
 use crate::decode::Values;
 
 // A command has a single field, whose number is the type of the command.
@@ -60,7 +60,7 @@ pub(super) fn change(payload: &[u8]) -> Option<Value> {
             // A list of numbers is packed into one field.
             (1, Field::Bytes(mut packed)) => {
                 while !packed.is_empty() {
-                    let (node, rest) = crate::bytes::split_varint(packed)?;
+                    let (node, rest) = raftlog_model::bytes::split_varint(packed)?;
                     nodes.push(node);
                     packed = rest;
                 }

@@ -5,10 +5,9 @@
 //! `Dialect` of a log identifies the Raft library that encoded them.
 
 use data_encoding::BASE64;
+use raftlog_model::bytes::{Field, InvalidMessage, fields};
+use raftlog_model::{Dialect, EntryKind, Server, Suffrage};
 use serde_json::{Map, Value, json};
-
-use crate::bytes::{Field, InvalidMessage, fields};
-use crate::model::{Dialect, EntryKind, Server, Suffrage};
 
 /// The name of the change that ends a joint membership. Its message is empty.
 const LEAVE: &str = "leave-joint";
@@ -234,8 +233,8 @@ mod tests {
     /// Encodes a protobuf field that holds bytes.
     pub(super) fn field(number: u64, bytes: &[u8]) -> Vec<u8> {
         let mut out = Vec::new();
-        crate::bytes::put_varint(&mut out, number << 3 | 2);
-        crate::bytes::put_varint(&mut out, bytes.len() as u64);
+        raftlog_model::bytes::put_varint(&mut out, number << 3 | 2);
+        raftlog_model::bytes::put_varint(&mut out, bytes.len() as u64);
         out.extend_from_slice(bytes);
         out
     }

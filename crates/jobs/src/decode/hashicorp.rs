@@ -8,9 +8,10 @@
 //! keys, and reads headers and integers of any width. This decoder does the same, but rejects
 //! trailing bytes after the membership.
 
+use raftlog_model::{Server, Suffrage};
+use raftlog_store::servers::decoders::msgpack::{Input, Token, number, string};
+
 use crate::decode::Membership;
-use crate::model::{Server, Suffrage};
-use crate::store::servers::decoders::msgpack::{Input, Token, number, string};
 
 /// A server takes at least this many bytes: a map header.
 const SERVER_BYTES_MIN: usize = 1;

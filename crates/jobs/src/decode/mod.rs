@@ -16,18 +16,17 @@ mod sofa;
 
 use std::collections::BTreeSet;
 
+use raftlog_model::{Dialect, Entry, EntryKind, Server};
+use raftlog_store::dqlite::{Transaction, members};
+use raftlog_store::servers::decoders::Decoder;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::model::{Dialect, Entry, EntryKind, Server};
-use crate::store::dqlite::{Transaction, members};
-use crate::store::servers::decoders::Decoder;
-
-pub use crate::store::servers::decoders::{RequestType, Values};
-pub use crate::store::servers::same_servers;
 #[doc(hidden)]
 pub use byte_arrays::replace_with_text;
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
+pub use raftlog_store::servers::decoders::{RequestType, Values};
+pub use raftlog_store::servers::same_servers;
 pub(crate) use search::RawSearch;
 pub(crate) use {
     chunks::{Joined, Joiner},
@@ -262,7 +261,7 @@ pub fn membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<M
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Suffrage;
+    use raftlog_model::Suffrage;
 
     #[test]
     fn long_server_lists_are_compared_regardless_of_order() {

@@ -12,12 +12,12 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use raftlog_model::bytes::{Cursor, Overlong};
+use raftlog_model::{Dialect, NodeIds, Server, Suffrage};
+use raftlog_store::codec::read_bincode2_number;
 use serde_json::Value;
 
-use crate::bytes::{Cursor, Overlong};
 use crate::decode::Membership;
-use crate::model::{Dialect, NodeIds, Server, Suffrage};
-use crate::store::codec::read_bincode2_number;
 
 /// Maximum number of nodes in a membership. No real cluster has more.
 const NODES_MAX: usize = 1 << 16;
@@ -46,7 +46,7 @@ fn json(payload: &[u8]) -> Option<Membership> {
 }
 
 fn msgpack(payload: &[u8]) -> Option<Membership> {
-    crate::store::servers::decoders::msgpack::value(payload)
+    raftlog_store::servers::decoders::msgpack::value(payload)
         .and_then(|value| decode_value(&value, "openraft-msgpack"))
 }
 

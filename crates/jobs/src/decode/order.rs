@@ -8,13 +8,13 @@
 
 use std::sync::LazyLock;
 
+use raftlog_model::{Dialect, EntryKind, LogState};
+use raftlog_store::embedded::{Marks, RustLibrary};
+use raftlog_store::redb::described::{Node, Syntax};
 use serde::de::IgnoredAny;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::meaning;
-use crate::model::{Dialect, EntryKind, LogState};
-use crate::store::embedded::{Marks, RustLibrary};
-use crate::store::redb::described::{Node, Syntax};
 
 /// serde_json has the same limit. A deeper payload counts as not decoded.
 const DEPTH_MAX: usize = 128;

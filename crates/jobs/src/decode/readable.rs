@@ -2,11 +2,12 @@
 //! base64.
 
 use data_encoding::BASE64;
+use raftlog_store::servers::decoders::msgpack;
 use serde_json::Value;
 
 use crate::decode::{Decoded, byte_arrays};
-use crate::store::servers::decoders::msgpack;
-pub(super) use crate::store::servers::decoders::readable::{size_text, text, text_or_size};
+
+pub(super) use raftlog_store::servers::decoders::readable::{size_text, text, text_or_size};
 
 /// The largest payload that is parsed. Larger payloads are shown as text, because parsed JSON needs
 /// many times as much memory as the payload itself.

@@ -2,11 +2,11 @@
 //! text. Decoding takes a hundred times as long as this search. Also searches the JSON arrays of bytes in a payload.
 
 use memchr::memmem::Finder;
+use raftlog_model::{Dialect, EntryKind};
+use raftlog_store::servers::decoders::{Decoder, msgpack, readable};
 use serde::de::IgnoredAny;
 
 use crate::decode::{byte_arrays, may_hold_secrets};
-use crate::model::{Dialect, EntryKind};
-use crate::store::servers::decoders::{Decoder, msgpack, readable};
 
 pub(crate) struct RawSearch {
     text: String,

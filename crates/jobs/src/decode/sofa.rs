@@ -5,9 +5,10 @@
 
 use std::collections::HashSet;
 
-use crate::bytes::{Field, fields};
+use raftlog_model::bytes::{Field, fields};
+use raftlog_model::{Server, Suffrage};
+
 use crate::decode::Membership;
-use crate::model::{Server, Suffrage};
 
 /// Size of the header before the message: magic number, version and unused bytes.
 const HEADER_BYTES: usize = 6;

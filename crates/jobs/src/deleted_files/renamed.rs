@@ -3,13 +3,14 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{Code, Finding, Severity};
+use raftlog_store::place_of;
+use raftlog_store::servers::original_of;
+use raftlog_vfs::os::{OsFs, written_files};
+use raftlog_vfs::{FileKind, Fs};
+
 use crate::deleted_files::{has_name_of_store, resolved, writer_of};
-use crate::model::remedy::{Loss, Procedure, Remedy};
-use crate::model::{Code, Finding, Severity};
-use crate::store::place_of;
-use crate::store::servers::original_of;
-use crate::vfs::os::{OsFs, written_files};
-use crate::vfs::{FileKind, Fs};
 
 /// The words for what was replaced. A server may run on purpose on `NAME.restored` or `NAME.copy`.
 const OLD_WORDS: [&str; 5] = ["old", "bak", "backup", "orig", "prev"];

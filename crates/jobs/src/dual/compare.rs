@@ -1,11 +1,12 @@
 //! Compares the two logs of a `LogPair`: the first log, which the node uses, and the second log,
 //! which mirrors it.
 
-use crate::dual::pair::{LogPair, chunks, tag_error_with_side};
-use crate::dual::{Error, Failure, Side};
-use crate::model::{
+use raftlog_model::{
     Entry, EntryFields, Field, GroupId, IndexRange, LogIndex, LogState, StateFields,
 };
+
+use crate::dual::pair::{LogPair, chunks, tag_error_with_side};
+use crate::dual::{Error, Failure, Side};
 
 /// Receives each difference: group, index (`None` for the state) and field.
 pub(super) type Report<'r> = &'r mut dyn FnMut(&GroupId, Option<LogIndex>, Field);

@@ -1,10 +1,11 @@
 //! Implements `NodeLog` for FastLog, so that it can be one of the two logs of a `DualLog`.
 
+use raftlog_fastlog::format::GroupNo;
+use raftlog_fastlog::policy::Ack;
+use raftlog_fastlog::{Batch, FastLog, Refusal};
+use raftlog_model::{Entry, GroupId, IndexRange, LogState};
+
 use crate::dual::{Action, Change, Failure, NodeLog};
-use crate::fastlog::format::GroupNo;
-use crate::fastlog::policy::Ack;
-use crate::fastlog::{Batch, FastLog, Refusal};
-use crate::model::{Entry, GroupId, IndexRange, LogState};
 use crate::node::describe_group;
 
 impl NodeLog for FastLog {

@@ -5,7 +5,7 @@
 //! When the logs are equal, [`DualLog::switch_over`] swaps them while the node runs.
 //!
 //! 1. [`DualLog::new`] with the old log first and an empty new one second. To create a FastLog in
-//!    the directory of a redb log, pass that file to [`Options::beside`](crate::fastlog::Options::beside).
+//!    the directory of a redb log, pass that file to [`Options::beside`](raftlog_fastlog::Options::beside).
 //! 2. [`DualLog::catch_up`] copies the first log, group by group. From then on, every change to
 //!    these groups is mirrored to the second log.
 //! 3. Let the node run, and check [`DualLog::findings`].
@@ -32,12 +32,13 @@ use std::fmt;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use crate::dual::pair::{LogPair, tag_error_with_side};
-use crate::fastlog::AppliedAndSynced;
-use crate::model::{
+use raftlog_fastlog::AppliedAndSynced;
+use raftlog_model::{
     Entry, Field, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SnapshotNote,
     StableValue,
 };
+
+use crate::dual::pair::{LogPair, tag_error_with_side};
 use crate::node::describe_group;
 
 /// Maximum number of findings that are kept. Further findings are only counted.
@@ -85,7 +86,7 @@ pub struct Change {
     pub action: Action,
 }
 
-/// The operations that a node needs from a log engine. [`crate::fastlog::FastLog`] implements them;
+/// The operations that a node needs from a log engine. [`raftlog_fastlog::FastLog`] implements them;
 /// for other engines, write an adapter.
 pub trait NodeLog: Send + Sync {
     /// The groups, in any order.

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, LogState};
+
 use crate::dual::{Action, Change, Error, Failure, NodeLog, Side};
-use crate::model::{Entry, GroupId, IndexRange, LogIndex, LogState};
 
 /// Number of entries that are read at once.
 pub(super) const CHUNK_ENTRIES: u64 = 256;
@@ -170,7 +171,7 @@ pub(super) fn tag_error_with_side<T>(side: Side, result: Result<T, Failure>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{EntryExtra, EntryKind, SharedBytes, Term};
+    use raftlog_model::{EntryExtra, EntryKind, SharedBytes, Term};
 
     #[test]
     fn a_batch_has_a_limit_in_bytes_and_at_least_one_entry() {

@@ -9,17 +9,18 @@
 
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_store::embedded::StoreKind;
+use raftlog_store::open::app_files::{OwnRows, kind_of_store};
+use raftlog_store::redb::has_unknown_vote;
+use raftlog_store::redb::other_tables::Progress;
+use raftlog_store::{Format, Input, StoreError};
+use raftlog_vfs::Fs;
+
 use super::Forgone;
 use super::loss::by_group;
-use crate::event::Observer;
 use crate::node::logs::{ReadLog, end_of};
 use crate::state_store::with_progress;
-use crate::store::embedded::StoreKind;
-use crate::store::open::app_files::{OwnRows, kind_of_store};
-use crate::store::redb::has_unknown_vote;
-use crate::store::redb::other_tables::Progress;
-use crate::store::{Format, Input, StoreError};
-use crate::vfs::Fs;
 
 /// A node's log, and the file system in which it was read.
 #[derive(Clone, Copy)]

@@ -16,22 +16,23 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, IndexRange, LogIndex};
+use raftlog_store::embedded::{Instructions, Rollback};
+use raftlog_store::journal::{GroupEnd, Recorded};
+use raftlog_store::open::app_files::{group_pattern_in, schema_of_source};
+use raftlog_store::redb::described::own_records::state_with_own_records;
+use raftlog_store::redb::other_tables::StateFile;
+use raftlog_store::{Format, Level, OpenOptions, RedbSchema, SinkOptions, StoreError};
+use raftlog_vfs::Fs;
+
 use super::loss::{by_group, has_reliable_extent};
 use super::overlap::Overlap;
 use super::removals::{GroupHistory, KnownFastLog, group_of};
 use super::{Error, Gate, position};
 use crate::change::Node;
-use crate::event::Observer;
-use crate::model::{GroupId, IndexRange, LogIndex};
 use crate::node::logs::{NodeLogs, ReadLog, end_of};
 use crate::node::{Log, tail};
-use crate::store::embedded::{Instructions, Rollback};
-use crate::store::journal::{GroupEnd, Recorded};
-use crate::store::open::app_files::{group_pattern_in, schema_of_source};
-use crate::store::redb::described::own_records::state_with_own_records;
-use crate::store::redb::other_tables::StateFile;
-use crate::store::{Format, Level, OpenOptions, RedbSchema, SinkOptions, StoreError};
-use crate::vfs::Fs;
 
 impl Gate<'_> {
     /// Checks the old files of the `changes`, which begin with the newest. `node_fs` shows the node's log;

@@ -19,23 +19,23 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, Severity};
+use raftlog_store::journal::{Recorded, Status};
+use raftlog_store::open::kept_log;
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::redb::savepoints_of_file;
+use raftlog_store::{Format, Level, OpenOptions, OpenStore, StoreError};
+use raftlog_vfs::Fs;
+
 use super::{Error, Gate, start};
 use crate::change::later_writes::{has_run, has_unsaved_writes, later_writes_script};
 use crate::change::{Node, kept_at, kept_bytes};
-use crate::event::Observer;
-use crate::live;
-use crate::model::{GroupId, Severity};
 use crate::node::other_logs::rivals;
 use crate::node::watching;
 use crate::source::{NamedSource, Running};
-use crate::state_store;
-use crate::store::journal::{Recorded, Status};
-use crate::store::open::kept_log;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::redb::savepoints_of_file;
-use crate::store::{Format, Level, OpenOptions, OpenStore, StoreError};
 use crate::verify::{self, Problem, Report};
-use crate::vfs::Fs;
+use crate::{live, state_store};
 
 impl Gate<'_> {
     /// Refuses to delete old files that may hold the only copy of an entry. The server may be running,

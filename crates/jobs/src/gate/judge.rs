@@ -4,21 +4,22 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_store::open::kept_log;
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::redb::described::own_records::state_with_own_records;
+use raftlog_store::{Level, OpenStore, Owner, StoreError};
+use raftlog_vfs::{Fs, parent_of};
+
 use super::application::{self, Version};
 use super::{
     Error, Forgone, Gate, Judged, Replaced, other_files, position, procedures, removals, start,
 };
 use crate::change::{Change, Lineage, Node, Preview};
-use crate::event::Observer;
 use crate::migrate::layout_file::confirmed_in;
-use crate::model::change::Losses;
 use crate::node::logs::NodeLogs;
-use crate::store::open::kept_log;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::redb::described::own_records::state_with_own_records;
-use crate::store::{Level, OpenStore, Owner, StoreError};
 use crate::verify::{Answer, Report};
-use crate::vfs::{Fs, parent_of};
 
 impl Gate<'_> {
     /// Compares `node` with what `change` would make of it. If a dry run has not written the new files,

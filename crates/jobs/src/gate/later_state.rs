@@ -3,16 +3,17 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Action;
+use raftlog_model::{Code, Finding, Severity};
+use raftlog_store::journal::{Recorded, resolved};
+use raftlog_store::node_files::may_be_written_since;
+use raftlog_store::{Input, place_of};
+use raftlog_vfs::Fs;
+
 use super::{Judged, procedures};
 use crate::backup::is_application_data;
 use crate::change::Node;
-use crate::model::change::Action;
-use crate::model::{Code, Finding, Severity};
 use crate::node::logs::ReadLog;
-use crate::store::journal::{Recorded, resolved};
-use crate::store::node_files::may_be_written_since;
-use crate::store::{Input, place_of};
-use crate::vfs::Fs;
 
 /// Adds the warnings to `judged`, which reverts the change `earlier` of a node with the `current` log.
 pub(super) fn warn(

@@ -16,23 +16,24 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::{Code, EntryKind, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
+use raftlog_store::node_files::is_reserved;
+use raftlog_store::open::app_files::has_own_writes;
+use raftlog_store::redb::described::RecordedLayout;
+use raftlog_store::redb::described::own_records::has_own_records;
+use raftlog_store::redb::has_unknown_vote;
+use raftlog_store::snapshots::mixed_up_path;
+use raftlog_store::{Format, StateMark, StoreError};
+use raftlog_vfs::Fs;
+
 use super::overlap::Overlap;
 use super::{Gate, Replaced, identity};
 use crate::change::{Change, Lineage, Node};
-use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::model::{Code, EntryKind, Finding, GroupId, IndexRange, LogIndex, Severity, Term};
 use crate::node::logs::{NodeLogs, ReadLog, end_of};
 use crate::node::{Log, NodeState, is_placeholder};
-use crate::store::node_files::is_reserved;
-use crate::store::open::app_files::has_own_writes;
-use crate::store::redb::described::RecordedLayout;
-use crate::store::redb::described::own_records::has_own_records;
-use crate::store::redb::has_unknown_vote;
-use crate::store::snapshots::mixed_up_path;
-use crate::store::{Format, StateMark, StoreError};
 use crate::verify::Report;
-use crate::vfs::Fs;
 
 /// What a node has before a change, and lacks afterwards.
 #[derive(Clone, Debug, Default)]

@@ -68,15 +68,16 @@ mod undo;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::{Finding, GroupId};
+use raftlog_store::journal::resolved;
+use raftlog_store::{Format, Level, OpenOptions, Owner, StoreError};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::change::{self, Change, Changed, Lease, Node, Origin};
-use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::model::{Finding, GroupId};
 use crate::node::describe_groups;
 use crate::node::logs::NodeLogs;
-use crate::store::journal::resolved;
-use crate::store::{Format, Level, OpenOptions, Owner, StoreError};
-use crate::vfs::{Clock, Fs};
 
 pub use loss::Forgone;
 pub use position::has_advanced;

@@ -6,15 +6,16 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_store::journal::Recorded;
+use raftlog_store::node_files::{OwnFiles, may_hold_state};
+use raftlog_store::{Format, Level, StoreError};
+use raftlog_vfs::Fs;
+
 use super::{Error, Gate, Judged};
 use crate::change::{Change, Node, Preview};
-use crate::event::Observer;
-use crate::model::change::Losses;
 use crate::node::logs::NodeLogs;
-use crate::store::journal::Recorded;
-use crate::store::node_files::{OwnFiles, may_hold_state};
-use crate::store::{Format, Level, StoreError};
-use crate::vfs::Fs;
 
 /// A directory with a redb file for each group is replaced as a whole. Refuses that if the node would then, in
 /// the file system `after`, lack another file of that directory.

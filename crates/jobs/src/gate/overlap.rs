@@ -1,13 +1,14 @@
 //! Compares two logs at the indexes that both have, to find out whether they share a history.
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Entry, EntryKind, LogIndex, LogState};
+use raftlog_store::StoreError;
+use raftlog_store::open::memberships;
+use raftlog_store::relation::{Match, Pair, Relation, Side, Walk};
+
 use crate::decode::order::{Digests, is_encoded_by_each_node};
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, LogIndex, LogState};
 use crate::node::Log;
 use crate::node::logs::ReadLog;
-use crate::store::StoreError;
-use crate::store::open::memberships;
-use crate::store::relation::{Match, Pair, Relation, Side, Walk};
 
 /// How a log that leaves a node relates to the log that stays.
 #[derive(Default)]

@@ -3,11 +3,11 @@
 
 use std::hash::Hash;
 
+use raftlog_store::journal::{GroupEnd, Recorded};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::node::logs::end_of;
 use crate::node::{Log, NodeState};
-use crate::store::journal::{GroupEnd, Recorded};
 
 /// A digest of how far these logs and their state files reach, and of their votes.
 pub(super) fn digest<'n>(nodes: impl IntoIterator<Item = &'n NodeState>) -> String {

@@ -1,12 +1,13 @@
 //! What the operator must observe after a change, whichever command has made it.
 
+use raftlog_model::change::Losses;
+use raftlog_store::Owner;
+use raftlog_store::servers::Voters;
+
 use super::{Judged, position};
 use crate::change::{Lineage, Node};
-use crate::model::change::Losses;
 use crate::node::logs::{NodeLogs, ReadLog};
 use crate::node::{Log, NodeState};
-use crate::store::Owner;
-use crate::store::servers::Voters;
 
 pub(super) const STILL_DAMAGED: &str = "With these files the node has errors, and its server may not \
     start: `raftlog verify` then prints the next step";

@@ -10,13 +10,14 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::fastlog::LogView;
-use crate::fastlog::format::{ANCHOR_FILE, Anchor, Op, PAGE_BYTES, Records, SECTOR_BYTES};
-use crate::model::{GroupId, Place};
+use raftlog_fastlog::LogView;
+use raftlog_fastlog::format::{ANCHOR_FILE, Anchor, Op, PAGE_BYTES, Records, SECTOR_BYTES};
+use raftlog_model::{GroupId, Place};
+use raftlog_store::journal::{GroupEnd, Recorded};
+use raftlog_store::{Format, Recognised};
+use raftlog_vfs::{Fs, OpenMode, Vfs, read_exact_at};
+
 use crate::node::logs::ReadLog;
-use crate::store::journal::{GroupEnd, Recorded};
-use crate::store::{Format, Recognised};
-use crate::vfs::{Fs, OpenMode, Vfs, read_exact_at};
 
 type Numbers = BTreeMap<GroupId, u64>;
 

@@ -6,16 +6,17 @@
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::Severity;
+use raftlog_model::event::Observer;
+use raftlog_store::StoreError;
+use raftlog_store::embedded::StoreKind;
+use raftlog_store::open::app_files::{check_redb_pages, is_same_place, kind_of_store};
+use raftlog_vfs::Fs;
+
 use super::application::Version;
 use crate::change::Change;
-use crate::event::Observer;
-use crate::model::Severity;
 use crate::node::logs::NodeLogs;
 use crate::state_store::with_progress;
-use crate::store::StoreError;
-use crate::store::embedded::StoreKind;
-use crate::store::open::app_files::{check_redb_pages, is_same_place, kind_of_store};
-use crate::vfs::Fs;
 
 /// What a restore gives other contents, apart from the log.
 #[derive(Clone, Debug, Default)]

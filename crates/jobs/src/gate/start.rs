@@ -11,14 +11,15 @@
 
 use std::path::Path;
 
+use raftlog_model::change::Action;
+use raftlog_model::event::Observer;
+use raftlog_model::{Code, Finding, Remedy, Severity};
+use raftlog_store::{Format, Owner, StoreError};
+use raftlog_vfs::{FileKind, Fs};
+
 use super::{Error, Gate};
 use crate::change::{Change, Goal, Node};
-use crate::event::Observer;
-use crate::model::change::Action;
-use crate::model::{Code, Finding, Remedy, Severity};
-use crate::store::{Format, Owner, StoreError};
 use crate::verify::{self, Answer, Report};
-use crate::vfs::{FileKind, Fs};
 
 /// This check needs no new files, so a dry run gives the same answer.
 ///

@@ -12,13 +12,14 @@
 
 use std::path::PathBuf;
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_store::Level;
+use raftlog_store::journal::{Recorded, Status};
+
 use super::{Error, Forgone, Gate, Judged, later_state, position};
 use crate::change::{self, Changed, Effect, Lease, Node, Origin, REVERT};
-use crate::event::Observer;
-use crate::model::change::Losses;
 use crate::node::logs::NodeLogs;
-use crate::store::Level;
-use crate::store::journal::{Recorded, Status};
 
 impl Gate<'_> {
     /// Undoes the change with this `number`, or else the last one. If the server has run since, or the

@@ -6,18 +6,20 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_fastlog as fastlog;
+use raftlog_fastlog::format::RESERVE_FILE;
+use raftlog_fastlog::{ARCHIVE_NAMES, Batch, FastLog, Fill, LogView, Options, Stepping};
+use raftlog_model::change::Action;
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, IoError, LogState};
+use raftlog_store::Format;
+use raftlog_store::fastlog::store_error;
+use raftlog_store::node_files::is_application_file;
+use raftlog_store::redb::described::own_records::{as_read, as_stored};
+use raftlog_vfs::os::OsClock;
+use raftlog_vfs::{FileKind, Fs, Vfs};
+
 use crate::change::{Error, duplicate};
-use crate::event::Observer;
-use crate::fastlog::format::RESERVE_FILE;
-use crate::fastlog::{self, ARCHIVE_NAMES, Batch, FastLog, Fill, LogView, Options, Stepping};
-use crate::model::change::Action;
-use crate::model::{GroupId, IoError, LogState};
-use crate::store::Format;
-use crate::store::fastlog::store_error;
-use crate::store::node_files::is_application_file;
-use crate::store::redb::described::own_records::{as_read, as_stored};
-use crate::vfs::os::OsClock;
-use crate::vfs::{FileKind, Fs, Vfs};
 
 /// May change the note, the term, the vote and the stable keys of a group.
 pub(super) type Amendment<'a> = &'a dyn Fn(&GroupId, &mut LogState);

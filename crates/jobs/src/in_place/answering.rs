@@ -1,16 +1,17 @@
 //! Records answers for the rollback in a node that is already converted, so that nobody has to remember them.
 
+use raftlog_model::LogState;
+use raftlog_model::change::Action;
+use raftlog_model::event::Observer;
+use raftlog_store::embedded::Answers;
+use raftlog_store::open::app_files::states_of;
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::{Format, Input, OpenStore, Store, StoreError};
+
 use super::{Conversion, amended_copy, edit_of, refused};
 use crate::change::{Changed, Lease, Origin};
-use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::migrate::{self, Request, layout_file};
-use crate::model::LogState;
-use crate::model::change::Action;
-use crate::store::embedded::Answers;
-use crate::store::open::app_files::states_of;
-use crate::store::redb::described::LogLayout;
-use crate::store::{Format, Input, OpenStore, Store, StoreError};
 
 #[doc(hidden)]
 impl Conversion {

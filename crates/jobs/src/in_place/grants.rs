@@ -7,17 +7,18 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use raftlog_model::change::Action;
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::{Code, Finding, GroupId, Severity};
+use raftlog_store::redb::other_tables::RecordEdits;
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Level, OpenStore, StoreError, with_suffix};
+
 use super::{edit_of, refused};
 use crate::change::{Changed, Lease, Origin};
-use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::gate::{self, Gate};
-use crate::model::change::Action;
-use crate::model::{Code, Finding, GroupId, Severity};
 use crate::node::resuming::{Grant, lets_leader_resume};
 use crate::node::{NodeState, describe_groups};
-use crate::store::redb::other_tables::RecordEdits;
-use crate::store::target::Target;
-use crate::store::{Format, Level, OpenStore, StoreError, with_suffix};
 
 // Why a group keeps its grant.
 const CHANGING_MEMBERS: &str =

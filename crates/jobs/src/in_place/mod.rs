@@ -49,22 +49,23 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlog_model::Severity;
+use raftlog_model::bytes::crc32;
+use raftlog_model::change::{Action, Losses};
+use raftlog_model::event::Observer;
+use raftlog_store::journal::Status;
+use raftlog_store::open::app_files::is_same_place;
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::redb::described::own_records::state_with_own_records;
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Input, OpenOptions, OpenStore, StoreError, with_strict_reads};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::change::{self, Change, Goal, Lease, Log, Node, Origin};
-use crate::event::Observer;
 use crate::gate::{self, Gate};
 use crate::migrate::{self, OtherTables, Outcome, RealTargets, Request};
-use crate::model::Severity;
-use crate::model::bytes::crc32;
-use crate::model::change::{Action, Losses};
 use crate::rehearsal::SOURCE_BYTES_MAX;
 use crate::source::fastlog_behind;
-use crate::store::journal::Status;
-use crate::store::open::app_files::is_same_place;
-use crate::store::redb::described::LogLayout;
-use crate::store::redb::described::own_records::state_with_own_records;
-use crate::store::target::Target;
-use crate::store::{Format, Input, OpenOptions, OpenStore, StoreError, with_strict_reads};
-use crate::vfs::{Clock, Fs};
 
 #[doc(inline)]
 pub use crate::change::{Changed, Effect};

@@ -4,32 +4,33 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::IoError;
+use raftlog_model::change::Action;
+use raftlog_store::embedded::StoreKind;
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::is_reserved;
+use raftlog_store::open::app_files::{
+    AppFiles, app_files_at, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
+    usual_fastlog,
+};
+use raftlog_store::open::interrupted_import;
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::redb::described::own_records::state_with_own_records;
+use raftlog_store::releases::Releases;
+use raftlog_store::target::Target;
+use raftlog_store::target::placeholder::{Placeholder, unfinished_import};
+use raftlog_store::{
+    Format, Input, OpenError, OpenOptions, OpenStore, Recognised, StoreError, unused_name,
+    unwatched,
+};
+use raftlog_vfs::{FileKind, Fs, parent_of};
+
 use super::two_logs::{SplitFile, is_unused_fastlog};
 use super::{Conversion, TwoLogs, refused};
 use crate::change::{Change, Error, Goal, Installation, Lease, Log, Node};
 use crate::gate::{self, Gate};
 use crate::migrate::layout_file::confirmed_in;
 use crate::migrate::{self, Destined};
-use crate::model::IoError;
-use crate::model::change::Action;
-use crate::store::embedded::StoreKind;
-use crate::store::journal::resolved;
-use crate::store::node_files::is_reserved;
-use crate::store::open::app_files::{
-    AppFiles, app_files_at, has_own_writes, is_same_place, is_source_of, kind_of_store, namesake,
-    usual_fastlog,
-};
-use crate::store::open::interrupted_import;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::redb::described::own_records::state_with_own_records;
-use crate::store::releases::Releases;
-use crate::store::target::Target;
-use crate::store::target::placeholder::{Placeholder, unfinished_import};
-use crate::store::{
-    Format, Input, OpenError, OpenOptions, OpenStore, Recognised, StoreError, unused_name,
-    unwatched,
-};
-use crate::vfs::{FileKind, Fs, parent_of};
 
 /// What to do instead of a conversion on whose result the adapter will not start.
 pub const IMPORT_INSTEAD: &str = "let the new build import the redb log with `import_from`";

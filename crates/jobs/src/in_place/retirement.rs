@@ -16,27 +16,27 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::change::Action;
+use raftlog_model::event::{Observer, Phase};
+use raftlog_model::{Durability, GroupId, IoError, LogState, Severity};
+use raftlog_store::embedded::{Answers, Obstacle};
+use raftlog_store::fastlog::FastLogStore;
+use raftlog_store::open::app_files::{
+    AppFiles, OldFile, StateMachineIn, app_files_at, has_run, is_same_place, states_of,
+};
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::redb::described::own_records::{is_unchanged_source, state_with_own_records};
+use raftlog_store::redb::other_tables::{Progress, Whereabouts, whereabouts};
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Input, Recognised, Store, StoreError, unused_name};
+use raftlog_vfs::{Fs, parent_of};
+
 use super::plan::start_on_fastlog;
 use super::{Conversion, TwoLogs, amended_copy, edit_of, refused};
 use crate::change::{Change, Changed, Lease, Origin, replace_with_placeholder};
-use crate::event::{Observer, Phase};
 use crate::gate::{self, Gate};
-use crate::layout_file;
 use crate::migrate::{self, LossName, watched};
-use crate::model::change::Action;
-use crate::model::{Durability, GroupId, IoError, LogState, Severity};
-use crate::rehearsal;
-use crate::store::embedded::{Answers, Obstacle};
-use crate::store::fastlog::FastLogStore;
-use crate::store::open::app_files::{
-    AppFiles, OldFile, StateMachineIn, app_files_at, has_run, is_same_place, states_of,
-};
-use crate::store::redb::described::LogLayout;
-use crate::store::redb::described::own_records::{is_unchanged_source, state_with_own_records};
-use crate::store::redb::other_tables::{Progress, Whereabouts, whereabouts};
-use crate::store::target::Target;
-use crate::store::{Format, Input, Recognised, Store, StoreError, unused_name};
-use crate::vfs::{Fs, parent_of};
+use crate::{layout_file, rehearsal};
 
 /// Why the redb file cannot be retired.
 #[derive(Debug)]

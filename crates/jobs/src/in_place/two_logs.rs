@@ -3,21 +3,22 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::Conversion;
-use crate::gate::Gate;
-use crate::model::Severity;
-use crate::store::embedded::StoreKind;
-use crate::store::fastlog::{ANCHOR_FILE, FastLogStore};
-use crate::store::open::app_files::{
+use raftlog_model::Severity;
+use raftlog_store::embedded::StoreKind;
+use raftlog_store::fastlog::{ANCHOR_FILE, FastLogStore};
+use raftlog_store::open::app_files::{
     OldFile, OldState, StateMachineIn, Succession, app_files_at, has_own_writes, has_run,
     is_ahead_in_shared_groups, is_same_place, kind_of_store, namesake,
 };
-use crate::store::open::recognise;
-use crate::store::redb::RedbStore;
-use crate::store::target::imported::export_number;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Found, OpenOptions, Store, unwatched};
-use crate::vfs::{Fs, parent_of};
+use raftlog_store::open::recognise;
+use raftlog_store::redb::RedbStore;
+use raftlog_store::target::imported::export_number;
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Format, Found, OpenOptions, Store, unwatched};
+use raftlog_vfs::{Fs, parent_of};
+
+use super::Conversion;
+use crate::gate::Gate;
 
 /// A redb file, and the FastLog that takes the place of its log.
 #[derive(Clone, Debug, PartialEq, Eq)]

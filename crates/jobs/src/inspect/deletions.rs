@@ -1,8 +1,8 @@
 //! Finds where the deletion that an entry belongs to has begun.
 
-use crate::model::{GroupId, IndexRange, LogIndex};
-use crate::store::Input;
-use crate::store::servers::undo::Deletion;
+use raftlog_model::{GroupId, IndexRange, LogIndex};
+use raftlog_store::Input;
+use raftlog_store::servers::undo::Deletion;
 
 /// `None` if the entry `index` is no part of a deletion that began earlier, as far as raftlog can tell.
 pub fn deletion_around(source: Input<'_>, index: LogIndex) -> Option<Deletion> {

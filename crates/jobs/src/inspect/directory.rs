@@ -3,19 +3,19 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
+use raftlog_model::Findings;
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_store::node_files::{NodeFiles, Role};
+use raftlog_store::open::snapshot_folders;
+use raftlog_store::servers::space::{self, Segments};
+use raftlog_store::target::CHANGES_FOLDER;
+use raftlog_store::{Input, StoreFile, journal};
+use raftlog_vfs::{FileKind, Fs, Metadata, is_file_system_folder, parent_of};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::change::kept_bytes;
-use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{Defragmentation, Error, Overview, usage_of};
-use crate::model::Findings;
-use crate::store::node_files::{NodeFiles, Role};
-use crate::store::open::snapshot_folders;
-use crate::store::servers::space::{self, Segments};
-use crate::store::target::CHANGES_FOLDER;
-use crate::store::{Input, StoreFile, journal};
-use crate::vfs::{FileKind, Fs, Metadata, is_file_system_folder, parent_of};
 
 /// So many files are counted. The tasks of a scheduler may have millions.
 const NAMES_MAX: usize = 500_000;

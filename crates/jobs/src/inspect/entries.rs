@@ -2,24 +2,24 @@
 
 use std::ops::ControlFlow;
 
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::{
+    Dialect, Entry, EntryKind, Finding, GroupId, IndexRange, LogIndex, Selection, Term,
+};
+use raftlog_store::ahead::Ahead;
+use raftlog_store::open::memberships;
+use raftlog_store::redb::{has_known_terms, was_read_without_kinds};
+use raftlog_store::servers::decoders::{Decoder, Trail};
+use raftlog_store::servers::{owner_of_keys, owner_of_requests};
+use raftlog_store::{HeadPiece, Located, Store};
+
 use crate::decode::{Joiner, RawSearch, hides_passwords};
-use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::filter::has_text;
 use crate::inspect::tail::tail_of;
 use crate::inspect::{
     Data, EntryItem, EntryLine, EntryQuery, Error, Hex, PayloadMode, PayloadView, Streamed,
     UtcTime, chosen_groups, fault_or_error, without_unusual_index_faults,
 };
-use crate::model::{
-    Dialect, Entry, EntryKind, Finding, GroupId, IndexRange, LogIndex, Selection, Term,
-};
-use crate::store::ahead::Ahead;
-use crate::store::open::memberships;
-use crate::store::redb::has_known_terms;
-use crate::store::redb::was_read_without_kinds;
-use crate::store::servers::decoders::{Decoder, Trail};
-use crate::store::servers::{owner_of_keys, owner_of_requests};
-use crate::store::{HeadPiece, Located, Store};
 
 /// A request is joined from its chunks up to this size. The servers' own limits are a megabyte or less.
 pub(super) const JOINED_BYTES_MAX: usize = 64 << 20;

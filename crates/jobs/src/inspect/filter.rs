@@ -1,8 +1,9 @@
 //! Selects entries by their contents and by when they were appended.
 
+use raftlog_model::{Entry, GroupId, IndexRange};
+use raftlog_store::Store;
+
 use crate::inspect::{Data, Error, UtcTime, chosen_groups, fault_or_error};
-use crate::model::{Entry, GroupId, IndexRange};
-use crate::store::Store;
 
 /// Which entries are shown. The default is all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

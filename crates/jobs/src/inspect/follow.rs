@@ -12,16 +12,19 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::event::{Meter, Observer, Phase};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{
+    Code, Dialect, Finding, GroupId, IndexRange, LogIndex, Place, Selection, Term,
+};
+use raftlog_store::follow::{Follow, PollOutcome, skipped};
+use raftlog_store::open::not_followable;
+use raftlog_store::{Located, Store, StoreError};
+use raftlog_vfs::Clock;
+
 use crate::inspect::entries::{Decoding, Stream, decoding_of, selected_range};
 use crate::inspect::follow::shown::ShownEntries;
 use crate::inspect::tail::tail_of;
 use crate::inspect::{EntryItem, EntryQuery, Error, Streamed, chosen_groups, fault_or_error};
-use crate::model::{Code, Dialect, Finding, GroupId, IndexRange, LogIndex, Place, Selection, Term};
-use crate::store::follow::{Follow, PollOutcome, skipped};
-use crate::store::open::not_followable;
-use crate::store::{Located, Store, StoreError};
-use crate::vfs::Clock;
 
 /// Pause between two polls while new entries arrive. It doubles after each poll that finds none.
 const PAUSE_MIN: Duration = Duration::from_millis(10);

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::{Dialect, Entry, EntryKind, GroupId};
+use raftlog_store::Store;
+use raftlog_store::servers::decoders::{Chunk, Decoder, Headline, Names, Wanted, Write, Written};
+
 use crate::decode::{Joiner, Values, payload_as_json, payload_for_people};
 use crate::inspect::entries::{JOINED_BYTES_MAX, decoding_of, entry_at};
 use crate::inspect::{Data, EntryLine, EntryQuery, Hex, PayloadMode};
-use crate::model::{Dialect, Entry, EntryKind, GroupId};
-use crate::store::Store;
-use crate::store::servers::decoders::{Chunk, Decoder, Headline, Names, Wanted, Write, Written};
 
 /// How the commands of one log are decoded.
 #[derive(Clone)]

@@ -4,6 +4,11 @@
 use std::borrow::Cow;
 
 use jiff::Timestamp;
+use raftlog_model::{
+    AppendInstant, Dialect, Entry, EntryKind, Finding, GroupId, LogIndex, Place, SharedBytes, Term,
+};
+use raftlog_store as store;
+use raftlog_store::servers::decoders::Decoder;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Serialize, Serializer};
 
@@ -11,11 +16,6 @@ use crate::archive::Sha;
 use crate::decode::{
     Values, hides_passwords, payload_as_json, payload_for_people, text_for_people,
 };
-use crate::model::{
-    AppendInstant, Dialect, Entry, EntryKind, Finding, GroupId, LogIndex, Place, SharedBytes, Term,
-};
-use crate::store;
-use crate::store::servers::decoders::Decoder;
 
 /// One item of `--entries`.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::{Entry, EntryKind, GroupId, IndexRange};
+use raftlog_store::Input;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::inspect::tally::{Counted, RANGES, Row, Tally};
 use crate::inspect::{EntryQuery, Headlines};
-use crate::model::{Entry, EntryKind, GroupId, IndexRange};
-use crate::store::Input;
 
 /// What the log writes, by key. Each list has the 100 names with the most bytes and up to 100 with
 /// the most writes; the most bytes come first.

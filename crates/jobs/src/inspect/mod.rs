@@ -45,11 +45,12 @@ pub(crate) mod tally;
 mod usage;
 mod view;
 
-use crate::event::Stopped;
-use crate::model::{Code, EntryKind, Finding, Findings, GroupId, Selection, Severity};
+use raftlog_model::event::Stopped;
+use raftlog_model::{Code, EntryKind, Finding, Findings, GroupId, Selection, Severity};
+use raftlog_store::servers::decoders::Wanted;
+use raftlog_store::{Format, Owner, Store, StoreError};
+
 use crate::node::{Identity, describe_group};
-use crate::store::servers::decoders::Wanted;
-use crate::store::{Format, Owner, Store, StoreError};
 
 pub use entries::show_entries;
 pub use filter::Filter;

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::{Meter, Observer, Phase};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{EntryHead, EntryKind, Finding, GroupId, IndexRange, Remedy};
+use raftlog_store::etcd_wal::BEFORE_UPGRADE;
+use raftlog_store::{Input, Level, Store};
+
 use crate::histogram::Histogram;
 use crate::inspect::view::kind_counts;
 use crate::inspect::{
     Error, GroupView, Outcome, Overview, RequestStats, SizeBucket, SizeStats, SpaceView, Stats,
     TermStats, TimesView, chosen_groups, fault_or_error, requests,
 };
-use crate::model::{EntryHead, EntryKind, Finding, GroupId, IndexRange, Remedy};
 use crate::node::{HeadVisitor, Log, NodeState, advise};
-use crate::store::etcd_wal::BEFORE_UPGRADE;
-use crate::store::{Input, Level, Store};
 
 /// Maximum number of rows in the per-term statistics.
 const TERM_ROWS_MAX: usize = 10_000;

@@ -3,11 +3,12 @@
 
 use std::ops::ControlFlow;
 
-use crate::event::{Meter, Observer, Phase, Stopped};
+use raftlog_model::event::{Meter, Observer, Phase, Stopped};
+use raftlog_store::Store;
+
 use crate::inspect::{
     Error, RecordItem, RecordLine, RecordOptions, Status, Streamed, chosen_groups,
 };
-use crate::store::Store;
 
 /// Passes each record to `visit`, which may end the stream.
 ///

@@ -5,13 +5,14 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use crate::event::{Meter, Observer, Phase};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
+use raftlog_store::releases::Release;
+use raftlog_store::servers::decoders::Decoder;
+use raftlog_store::servers::owner_of_keys;
+use raftlog_store::{Owner, Store};
+
 use crate::inspect::{Error, RequestStats, TimesView, UtcTime, fault_or_error};
-use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
-use crate::store::releases::Release;
-use crate::store::servers::decoders::Decoder;
-use crate::store::servers::owner_of_keys;
-use crate::store::{Owner, Store};
 
 /// Maximum number of steps in a log's time span.
 const STEPS_MAX: usize = 32;
@@ -191,7 +192,7 @@ impl Timeline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Term;
+    use raftlog_model::Term;
 
     #[test]
     fn steps_get_longer_with_the_log_and_keep_every_count() {

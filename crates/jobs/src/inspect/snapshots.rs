@@ -2,16 +2,16 @@
 
 use std::ops::ControlFlow;
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{LogIndex, Selection, Term};
+use raftlog_store::{Input, StoreError};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::archive::Sha;
-use crate::event::{Meter, Observer, Phase};
 use crate::inspect::filter::has_text;
 use crate::inspect::{Data, EntryQuery, Error, PayloadMode};
-use crate::model::{LogIndex, Selection, Term};
-use crate::store::{Input, StoreError};
 
 /// A row of a snapshot as a line of the stream.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]

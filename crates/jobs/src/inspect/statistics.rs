@@ -1,17 +1,17 @@
 //! The statistics of all that a data directory holds.
 
+use raftlog_model::event::Observer;
+use raftlog_model::{Entry, GroupId};
+use raftlog_store::etcd_wal::KeyValueFile;
+use raftlog_store::{Input, OpenStore};
+use raftlog_vfs::Fs;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::event::Observer;
 use crate::inspect::keys::{KeyCounter, KeyStats};
 use crate::inspect::overview::{Counts, counted_overview};
 use crate::inspect::usage::{StoreUsage, usage_of};
 use crate::inspect::{Directory, Error, Outcome, chosen_groups, requests};
-use crate::model::{Entry, GroupId};
-use crate::store::etcd_wal::KeyValueFile;
-use crate::store::{Input, OpenStore};
-use crate::vfs::Fs;
 
 /// The statistics by key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

@@ -2,10 +2,11 @@
 
 use std::ops::ControlFlow;
 
-use crate::event::Observer;
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, IndexRange, LogIndex, Selection};
+use raftlog_store::Store;
+
 use crate::inspect::{EntryQuery, Error, Filter, PayloadMode, show_entries};
-use crate::model::{GroupId, IndexRange, LogIndex, Selection};
-use crate::store::Store;
 
 /// Where reading begins, and how many matches from there on are left out.
 pub(super) struct Tail {

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use crate::store::servers::decoders::readable;
+use raftlog_store::servers::decoders::readable;
 
 /// With [`NAME_BYTES_MAX`], this keeps a table under 22 MiB, and under 9 MiB with usual keys.
 const NAMES_MAX: usize = 28_000;

@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use super::*;
-use crate::event::Unobserved;
-use crate::model::{
+use raftlog_model::event::Unobserved;
+use raftlog_model::{
     AppendInstant, AppendTime, ByteOrder, Candidate, Entry, FaultKind, HardState, IndexRange,
     LogIndex, LogState, SharedBytes, StableValue, Term, TimeForm, Vote, Zone,
 };
-use crate::store::memory::{MemoryStore, entry, located, place};
-use crate::store::{
+use raftlog_store::memory::{MemoryStore, entry, located, place};
+use raftlog_store::{
     Input, Recognised, Record, RecordChecksum, RecordRaftState, RecordStatus, Store,
 };
+
+use super::*;
 
 fn fault(code: Code, offset_bytes: u64) -> Finding {
     Finding::new(code, FaultKind::Note { found: "x".to_owned() }).at(place(offset_bytes))

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use raftlog_model::Findings;
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_store::etcd_wal::KeyValueFile;
+use raftlog_vfs::Fs;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::event::{Meter, Observer, Phase};
 use crate::inspect::Error;
 use crate::inspect::tally::{Counted, Row, Sums, Tally};
-use crate::model::Findings;
-use crate::store::etcd_wal::KeyValueFile;
-use crate::vfs::Fs;
 
 /// What fills etcd's key-value store. Each list has the 100 names with the most bytes and up to 100
 /// with the most revisions; the most bytes come first.

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::{
+    EntryKind, GroupId, HardStateView, IndexRange, LogId, LogIndex, LogState, Server, SnapshotView,
+    StableValue, Term,
+};
+use raftlog_store::etcd_wal::NODE_ID_KEY;
+use raftlog_store::{Snapshots, Space};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::archive::Sha;
 use crate::inspect::UtcTime;
-use crate::model::{
-    EntryKind, GroupId, HardStateView, IndexRange, LogId, LogIndex, LogState, Server, SnapshotView,
-    StableValue, Term,
-};
 use crate::node::{Log, Membership};
-use crate::store::etcd_wal::NODE_ID_KEY;
-use crate::store::{Snapshots, Space};
 
 /// The `result` field of the overview and of `--state`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]

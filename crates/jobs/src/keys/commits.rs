@@ -8,12 +8,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Candidate, Entry, EntryKind, IndexRange, LogIndex, Server, Suffrage, Term};
+use raftlog_model::{Candidate, Entry, EntryKind, IndexRange, LogIndex, Server, Suffrage, Term};
+use raftlog_store::StoreError;
+
 use crate::node::Log;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next};
 use crate::rewind::input::Input;
-use crate::store::StoreError;
 
 /// A leader of hashicorp/raft that has lost its majority steps down after its lease. With the slowest settings
 /// that a server allows, it has noticed that by this time.

@@ -3,21 +3,21 @@
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Code, Finding, LogIndex, Server, Severity, Term};
+use raftlog_store::servers::decoders::{Wanted, readable};
+use raftlog_store::servers::state_machine::Source;
+use raftlog_store::servers::{listed, names};
+use raftlog_store::snapshots::STATE;
+use raftlog_store::{StoreError, place_of};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::{Content, Error, KeySources, Revisions, Selection};
-use crate::event::{Meter, Observer, Phase};
 use crate::inspect::tally::{Counted, Row, Tally};
 use crate::inspect::{EntryQuery, SnapshotLine};
-use crate::model::{Code, Finding, LogIndex, Server, Severity, Term};
 use crate::rewind::input::Kind;
-use crate::store::servers::decoders::{Wanted, readable};
-use crate::store::servers::state_machine::Source;
-use crate::store::servers::{listed, names};
-use crate::store::snapshots::STATE;
-use crate::store::{StoreError, place_of};
 
 /// Gets a line, and the value of its key if that can be read.
 type VisitLine<'v> = dyn FnMut(&SnapshotLine, Option<&[u8]>) -> ControlFlow<()> + 'v;

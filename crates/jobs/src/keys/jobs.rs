@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use raftlog_model::GroupId;
+use raftlog_model::event::Observer;
+use raftlog_store::StoreError;
+use raftlog_store::servers::state_machine::StateMachine;
 use serde_json::Value;
 
 use super::{Doubt, Error, KeySources, Record, State};
-use crate::event::Observer;
-use crate::model::GroupId;
-use crate::store::StoreError;
-use crate::store::servers::state_machine::StateMachine;
 
 #[derive(Default)]
 pub struct JobList {

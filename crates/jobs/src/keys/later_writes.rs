@@ -9,16 +9,17 @@
 use std::mem;
 use std::ops::ControlFlow;
 
+use raftlog_model::event::Observer;
+use raftlog_model::{IndexRange, LogIndex};
+use raftlog_store::StoreError;
+use raftlog_store::servers::keys::{Changes, Item, Record, Restore, Span, Undecided};
+
 use super::restore::{listing, word};
 use super::shell::LATER_WRITES;
 use super::{Doubt, Error, Form, KeySources, LeftOut, Restoration, Restored, State, start};
-use crate::event::Observer;
-use crate::model::{IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::replay::{Replay, Replayed};
-use crate::store::StoreError;
-use crate::store::servers::keys::{Changes, Item, Record, Restore, Span, Undecided};
 
 type Write<'w> = dyn FnMut(&str) -> ControlFlow<()> + 'w;
 

@@ -23,22 +23,23 @@ mod start;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::PathBuf;
 
-use crate::event::{Meter, Observer, Phase, Stopped};
+use raftlog_model::event::{Meter, Observer, Phase, Stopped};
+use raftlog_model::{LogIndex, Term};
+use raftlog_store::servers::keys::{KeyReader, Scratch, StateFile};
+use raftlog_store::servers::undo::Deletion;
+use raftlog_store::servers::{listed, names};
+use raftlog_store::{Level, OpenOptions, Owner, StoreError};
+
 use crate::inspect::UtcTime;
 use crate::live;
-use crate::model::{LogIndex, Term};
 use crate::rewind::chain::Chain;
 use crate::rewind::input::Input;
 use crate::rewind::replay::Replayed;
 use crate::rewind::{self, Refusal};
-use crate::store::servers::keys::{KeyReader, Scratch, StateFile};
-use crate::store::servers::undo::Deletion;
-use crate::store::servers::{listed, names};
-use crate::store::{Level, OpenOptions, Owner, StoreError};
 
-pub use crate::store::servers::keys::{Cause, Content, Doubt, Record, Revisions, Selection};
 pub use contents::{LoneState, Share};
 pub use jobs::JobList;
+pub use raftlog_store::servers::keys::{Cause, Content, Doubt, Record, Revisions, Selection};
 pub use restore::{Form, LeftOut, Restoration, Restored};
 pub(crate) use source::open_intact_state;
 
@@ -280,7 +281,7 @@ impl State<'_> {
     pub fn unread_keys(&self) -> Option<&'static str> {
         let layout = self.opened.server.operation.undo?.own_layout?;
         let store = &self.opened.own.opened()?.description.store;
-        let database = crate::vfs::parent_of(store).join(layout.database);
+        let database = raftlog_vfs::parent_of(store).join(layout.database);
         let earlier = rewind::indexes::after(LogIndex(0), self.index);
         // The search is only for a note, so it must stay short.
         let mut entries = self.chain.entries(earlier).flatten().take(100_000);

@@ -13,11 +13,12 @@
 
 use std::ops::ControlFlow;
 
+use raftlog_model::event::Observer;
+use raftlog_store::quoted;
+use raftlog_store::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX, Undecided};
+
 use super::shell::{FUNCTIONS, GUARD, PROGRESS};
 use super::{Doubt, Error, Selection, State};
-use crate::event::Observer;
-use crate::store::quoted;
-use crate::store::servers::keys::{Arguments, Item, Restore, TRANSACTION_BYTES_MAX, Undecided};
 
 /// The result names at most this many of the keys that are left out. A script names them all.
 const NAMED_MAX: usize = 1_000;

@@ -1,14 +1,15 @@
 //! Reads the jobs in a damaged log. A salvaged log can be read only from its beginning, which is too slow for
 //! the servers whose values stay in the log.
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Code, GroupId, HeadRun, IndexRange};
+use raftlog_store::servers::{UNKNOWN_PROGRAM, all};
+use raftlog_store::{DamagedStore, Level, OpenOptions, OpenStore, Owner, Snapshots, StoreError};
+use raftlog_vfs::Clock;
+
 use super::Error;
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{Code, GroupId, HeadRun, IndexRange};
 use crate::node::{check_snapshots, watching};
 use crate::rewind::input::Input;
-use crate::store::servers::{UNKNOWN_PROGRAM, all};
-use crate::store::{DamagedStore, Level, OpenOptions, OpenStore, Owner, Snapshots, StoreError};
-use crate::vfs::Clock;
 
 /// Lets `input` read what can be salvaged, if it is a log of jobs that is damaged or names no server.
 /// Returns whether its end may be lost.

@@ -7,20 +7,21 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_model::{Code, LogIndex};
+use raftlog_store::etcd_wal::{SavedStore, read_etcdctl_backup};
+use raftlog_store::open::lock_shared;
+use raftlog_store::servers::keys::{Scratch, StateFile};
+use raftlog_store::servers::{SavedForm, all};
+use raftlog_store::{Found, Level, Owner, Snapshots, StoreError};
+use raftlog_vfs::{Clock, FileKind, Fs};
+
 use super::{Error, KeySources, Moment, Request, salvage};
-use crate::backup;
-use crate::event::Observer;
-use crate::model::{Code, LogIndex};
 use crate::node::check_snapshots;
+use crate::rewind::indexes::after;
 use crate::rewind::input::{Input, Kind, Opening, State};
-use crate::rewind::{self, indexes::after};
 use crate::source::NamedSource;
-use crate::store::etcd_wal::{SavedStore, read_etcdctl_backup};
-use crate::store::open::lock_shared;
-use crate::store::servers::keys::{Scratch, StateFile};
-use crate::store::servers::{SavedForm, all};
-use crate::store::{Found, Level, Owner, Snapshots, StoreError};
-use crate::vfs::{Clock, FileKind, Fs};
+use crate::{backup, rewind};
 
 /// A source, and what its check has found or left out.
 struct Checked {

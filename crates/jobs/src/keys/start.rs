@@ -14,15 +14,16 @@
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
+use raftlog_model::event::Observer;
+use raftlog_store::servers::keys::{Past, Truth, Value};
+
 use super::{Doubt, Error, KeySources, Moment, commits};
-use crate::event::Observer;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::State;
 use crate::rewind::plan::refuse_replaced;
 use crate::rewind::replay::{Origin, Replay, Replayed, unproven};
 use crate::rewind::{Refusal, until};
-use crate::store::servers::keys::{Past, Truth, Value};
 
 /// The keys at the requested moment.
 pub(super) fn replay_best(

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::vfs::os::open_files_max;
-use crate::vfs::{Fs, OpenMode, VfsFile};
+use raftlog_vfs::os::open_files_max;
+use raftlog_vfs::{Fs, OpenMode, VfsFile};
 
 /// The error of a [`Reopened`] file that was removed or replaced.
 pub(super) const GONE: io::ErrorKind = io::ErrorKind::StaleNetworkFileHandle;
@@ -215,7 +215,7 @@ impl VfsFile for SharedFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::vfs::os::OsFs;
+    use raftlog_vfs::os::OsFs;
 
     fn bytes_of(file: &dyn VfsFile) -> Vec<u8> {
         let mut bytes = vec![9; 20_000];

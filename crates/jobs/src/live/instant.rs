@@ -13,20 +13,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::event::{Event, Meter, Observer, Phase};
+use raftlog_model::IoError;
+use raftlog_model::event::{Event, Meter, Observer, Phase};
+use raftlog_store::StoreError;
+use raftlog_store::fastlog::FastLogStore;
+use raftlog_store::node_files::NodeFiles;
+use raftlog_store::open::app_files::is_sqlite_journal;
+use raftlog_store::open::live::{FileCopy, Habits};
+use raftlog_vfs::os::Pause;
+use raftlog_vfs::view::{Shown, View};
+use raftlog_vfs::{Clock, Fs, Holder, Metadata, OpenMode, Writers, parent_of};
+
 use crate::live::descriptors::{GONE, Reopened, SharedScratch, kept_open_max};
 use crate::live::links::Links;
 use crate::live::listing::{Lister, Listing, Role};
 use crate::live::{Error, Options};
-use crate::model::IoError;
-use crate::store::StoreError;
-use crate::store::fastlog::FastLogStore;
-use crate::store::node_files::NodeFiles;
-use crate::store::open::app_files::is_sqlite_journal;
-use crate::store::open::live::{FileCopy, Habits};
-use crate::vfs::os::Pause;
-use crate::vfs::view::{Shown, View};
-use crate::vfs::{Clock, Fs, Holder, Metadata, OpenMode, Writers, parent_of};
 
 /// How often the instant is tried between two listings, unless that takes longer than `BURST`.
 const TRIES: usize = 32;
@@ -401,7 +402,7 @@ fn progress<'p>(
 ) -> impl FnMut(u64) -> io::Result<()> + 'p {
     |bytes| {
         meter
-            .entries(crate::event::EntryCount(0), bytes, observer)
+            .entries(raftlog_model::event::EntryCount(0), bytes, observer)
             .map_err(|_| io::ErrorKind::Interrupted.into())
     }
 }

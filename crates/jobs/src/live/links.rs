@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::fastlog::paths::relative;
+use raftlog_fastlog::paths::relative;
+use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
+
 use crate::live::listing::{Listing, Role};
-use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 pub(super) struct ShownLink {
     pub path: PathBuf,

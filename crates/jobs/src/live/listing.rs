@@ -5,12 +5,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::model::IoError;
-use crate::store::node_files::{
+use raftlog_model::IoError;
+use raftlog_store::node_files::{
     self, IMMUTABLE_SNAPSHOTS, NodeFiles, VOTE, is_reserved, may_lead_to_node, unrelated,
 };
-use crate::store::open::live::{Habits, is_at_rest};
-use crate::vfs::{FileKind, Fs, Metadata};
+use raftlog_store::open::live::{Habits, is_at_rest};
+use raftlog_vfs::{FileKind, Fs, Metadata};
 
 const NAMES_MAX: usize = 100_000;
 /// Links may form a cycle.
@@ -58,7 +58,7 @@ impl<'f> Lister<'f> {
                 .filter(|_| is_log)
                 .map(|it| log.with_file_name(it));
             let raft = log.ancestors().take(2).find(|dir| dir.ends_with("raft"));
-            let names = crate::store::servers::all().filter_map(|server| server.files.state_file);
+            let names = raftlog_store::servers::all().filter_map(|server| server.files.state_file);
             let state = names.filter_map(|file| Some(raft?.with_file_name(file.name)));
             roots.extend(beside.chain(state).filter(|path| fs.metadata(path).is_ok()));
         }

@@ -38,17 +38,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::event::{Event, Observer, Stopped};
-use crate::live::instant::{Catcher, failure};
-use crate::model::{Code, FaultKind, Finding, IoError, Severity};
-use crate::node::NodeState;
-use crate::store::node_files::NodeFiles;
-use crate::store::open::app_files::app_files_at;
-use crate::store::open::{Opener, recognise};
-use crate::store::{
+use raftlog_model::event::{Event, Observer, Stopped};
+use raftlog_model::{Code, FaultKind, Finding, IoError, Severity};
+use raftlog_store::node_files::NodeFiles;
+use raftlog_store::open::app_files::app_files_at;
+use raftlog_store::open::{Opener, recognise};
+use raftlog_store::{
     Format, Found, Level, OpenError, OpenOptions, Recognised, StoreError, unwatched,
 };
-use crate::vfs::{Clock, Fs};
+use raftlog_vfs::{Clock, Fs};
+
+use crate::live::instant::{Catcher, failure};
+use crate::node::NodeState;
 
 /// How often a node is caught before raftlog gives up on findings that keep changing.
 const CATCHES_MAX: usize = 6;
@@ -169,7 +170,7 @@ pub(crate) fn catch_files(
             Some(NodeFiles::of(fs.as_ref(), &found))
         }
         Ok(Found::Archive(_))
-            if fs.writers(path).is_ok_and(|it| !matches!(it, crate::vfs::Writers::Seen(_))) =>
+            if fs.writers(path).is_ok_and(|it| !matches!(it, raftlog_vfs::Writers::Seen(_))) =>
         {
             return Ok(Arc::clone(fs));
         }

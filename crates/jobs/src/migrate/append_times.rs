@@ -3,10 +3,10 @@
 //! form for times. Some servers read only one of the two, and fail to start if the log contains the
 //! other form.
 
-use crate::model::{AppendInstant, AppendTime, TimeForm, Zone};
-use crate::store::Owner;
-use crate::store::codec::time_in_form;
-use crate::store::releases::{Trouble, readers_of_times};
+use raftlog_model::{AppendInstant, AppendTime, TimeForm, Zone};
+use raftlog_store::Owner;
+use raftlog_store::codec::time_in_form;
+use raftlog_store::releases::{Trouble, readers_of_times};
 
 /// How many append times are written in each form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,8 +1,13 @@
 //! The third step of a migration: opens the written target, and compares it with the states and the
 //! digests of the source.
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Code, Field, GroupId, LogState, Severity};
+use raftlog_store::redb::{differ_in_style_only, recorded_tables};
+use raftlog_store::target::Sealed;
+use raftlog_store::{Format, Store};
+
 use crate::copy::Rejection;
-use crate::event::{Meter, Observer, Phase};
 use crate::migrate::copy::Written;
 use crate::migrate::group::Group;
 use crate::migrate::halves::compare_in_halves;
@@ -11,10 +16,6 @@ use crate::migrate::prepare::index_count;
 use crate::migrate::publish::SplitFile;
 use crate::migrate::source_files::SourceFiles;
 use crate::migrate::{Compared, Error, Options, Task};
-use crate::model::{Code, Field, GroupId, LogState, Severity};
-use crate::store::redb::{differ_in_style_only, recorded_tables};
-use crate::store::target::Sealed;
-use crate::store::{Format, Store};
 
 /// The new files, which equal their source and still have their temporary names.
 pub(super) struct Verified {

@@ -3,18 +3,19 @@
 
 use std::time::Duration;
 
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::{GroupId, IndexRange};
+use raftlog_store::ahead::for_each_batch;
+use raftlog_store::target::{Sealed, Target};
+use raftlog_store::{EntryBatch, LogSink, Store, StoreError};
+
 use crate::copy::check_memory_to_encode;
-use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::migrate::digest::{BatchDigest, Hasher};
 use crate::migrate::early_copy::EarlyCopy;
 use crate::migrate::group::Group;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::prepare::index_count;
 use crate::migrate::{Error, Task};
-use crate::model::{GroupId, IndexRange};
-use crate::store::ahead::for_each_batch;
-use crate::store::target::{Sealed, Target};
-use crate::store::{EntryBatch, LogSink, Store, StoreError};
 
 /// A log that is complete and synced, but still has its temporary name.
 pub(super) struct Written {

@@ -3,16 +3,17 @@
 
 use std::ops::ControlFlow;
 
-use crate::migrate::{Error, Options, Source};
-use crate::model::{Finding, GroupId, IndexRange, LogIndex, LogState};
-use crate::store::codec::ValueCodec;
-use crate::store::embedded::with_hashicorp_keys;
-use crate::store::redb::described::{RecordedLayout, SCHEMA_NAME};
-use crate::store::redb::schemas;
-use crate::store::{
+use raftlog_model::{Finding, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_store::codec::ValueCodec;
+use raftlog_store::embedded::with_hashicorp_keys;
+use raftlog_store::redb::described::{RecordedLayout, SCHEMA_NAME};
+use raftlog_store::redb::schemas;
+use raftlog_store::{
     Checked, Entries, Format, Heads, Level, Located, LogSource, Profile, Record, RecordScan, Space,
     Store, StoreError, StoreFile, Unread,
 };
+
+use crate::migrate::{Error, Options, Source};
 
 /// Whether the target is meant to have the rows as they are.
 fn takes_rows(options: &Options) -> bool {

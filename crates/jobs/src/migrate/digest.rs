@@ -5,10 +5,9 @@
 //! A digest covers the index, term, kind, payload, extensions and append time, and the fields that
 //! only the source's format has, as far as the target stores them.
 
+use raftlog_model::{AppendInstant, AppendTime, EntryFields, EntryRef, IndexRange, Zone};
+use raftlog_store::EntryBatch;
 use xxhash_rust::xxh3::xxh3_128;
-
-use crate::model::{AppendInstant, AppendTime, EntryFields, EntryRef, IndexRange, Zone};
-use crate::store::EntryBatch;
 
 /// What is kept of a batch that was written.
 #[derive(Clone, Copy)]

@@ -22,15 +22,16 @@ mod progress;
 use std::cell::Cell;
 use std::rc::Rc;
 
-use crate::event::Observer;
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, IndexRange, LogState};
+use raftlog_store::target::Target;
+use raftlog_store::{EntryBatch, StoreError};
+
 use crate::migrate::copy::Copier;
 use crate::migrate::digest::BatchDigest;
 use crate::migrate::early_copy::progress::ShownAsCopying;
 use crate::migrate::group::Group;
 use crate::migrate::{LossName, Task};
-use crate::model::{GroupId, IndexRange, LogState};
-use crate::store::target::Target;
-use crate::store::{EntryBatch, StoreError};
 
 pub(super) struct EarlyCopy<'t> {
     task: Task<'t>,

@@ -1,15 +1,16 @@
 //! Decides which parts of a log the target can hold. Planning, copying and comparing all use this
 //! module, so that they agree.
 
-use crate::migrate::LossName;
-use crate::model::{
+use raftlog_model::{
     Candidate, EntryFields, EntryKind, EntryRef, FlatEntry, LogState, SharedBytes, StateFields,
     TimeForm, Vote,
 };
-use crate::store::codec::{
+use raftlog_store::codec::{
     HASHICORP_KINDS, code_of_kind, convert_append_time, kind_of, stable_value,
 };
-use crate::store::{EntryBatch, Format, Profile, VoteForm};
+use raftlog_store::{EntryBatch, Format, Profile, VoteForm};
+
+use crate::migrate::LossName;
 
 /// A format stores the kind of an entry as a numeric code. If the target does not support a kind,
 /// the entry keeps its code from the source, but with this bit set.

@@ -4,19 +4,19 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::migrate::Options;
-use crate::model::{GroupId, LogState};
-use crate::store::Format;
-use crate::store::codec::ValueCodec;
-use crate::store::open::{
+use raftlog_model::{GroupId, LogState};
+use raftlog_store::codec::ValueCodec;
+use raftlog_store::open::{
     OpenStore, create_sink, refuse_group, target_notes, target_profile, target_room,
 };
-use crate::store::redb::schemas;
-use crate::store::target::Target;
-use crate::store::{
-    LogSink, OpenOptions, Profile, RedbSchema, SpaceEstimator, Store, StoreError, unwatched,
+use raftlog_store::redb::schemas;
+use raftlog_store::target::Target;
+use raftlog_store::{
+    Format, LogSink, OpenOptions, Profile, RedbSchema, SpaceEstimator, Store, StoreError, unwatched,
 };
-use crate::vfs::{Clock, Fs};
+use raftlog_vfs::{Clock, Fs};
+
+use crate::migrate::Options;
 
 /// Creates and reopens a migration target. [`RealTargets`] implements this for real formats; tests
 /// use in-memory formats.

@@ -5,16 +5,17 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::{
+    Code, EntryRef, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Severity, SnapshotNote,
+};
+use raftlog_store::embedded::{
+    GroupLayout, Marks, Record, RustLibrary, USE_IMPORT_FROM, is_interpreted,
+};
+use raftlog_store::{Batches, Profile, SpaceEstimator, Store, StoreError};
+
 use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::fit::Fit;
 use crate::migrate::{GroupPlan, LossName, Options};
-use crate::model::{
-    Code, EntryRef, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Severity, SnapshotNote,
-};
-use crate::store::embedded::{
-    GroupLayout, Marks, Record, RustLibrary, USE_IMPORT_FROM, is_interpreted,
-};
-use crate::store::{Batches, Profile, SpaceEstimator, Store, StoreError};
 
 /// A group of the source. Add all entries in order, then call [`Group::finish`]. After that the
 /// fields and methods describe what is written and what is lost.

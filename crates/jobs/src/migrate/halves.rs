@@ -6,13 +6,14 @@ use std::sync::mpsc::channel;
 use std::sync::{Mutex, PoisonError};
 use std::thread::{Builder, scope};
 
+use raftlog_model::event::{EntryCount, Stopped};
+use raftlog_model::{EntryFields, IndexRange, LogIndex};
+use raftlog_store::ahead::Ahead;
+use raftlog_store::{Batches, Store, StoreError};
+
 use crate::copy::{Rejection, compare_entries};
-use crate::event::{EntryCount, Stopped};
 use crate::migrate::digest::{BatchDigest, Hasher};
 use crate::migrate::group::Group;
-use crate::model::{EntryFields, IndexRange, LogIndex};
-use crate::store::ahead::Ahead;
-use crate::store::{Batches, Store, StoreError};
 
 /// Takes a number of equal entries, and the bytes of their payloads.
 type Report<'r> = dyn FnMut(EntryCount, u64) -> Result<(), Stopped> + 'r;

@@ -3,15 +3,16 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use crate::event::Observer;
+use raftlog_model::event::Observer;
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogIndex};
+use raftlog_store::servers::Advisor;
+use raftlog_store::target::Target;
+use raftlog_store::{
+    Format, GroupedStore, MemberAndCluster, OpenStore, Recognised, SinkOptions, Store, StoreError,
+};
+
 use crate::migrate::{
     Error, Outcome, RealTargets, Request, Source, outcome_of, run, unmigrated_snapshots_note,
-};
-use crate::model::{Code, Finding, GroupId, IndexRange, LogIndex};
-use crate::store::servers::Advisor;
-use crate::store::target::Target;
-use crate::store::{
-    Format, GroupedStore, MemberAndCluster, OpenStore, Recognised, SinkOptions, Store, StoreError,
 };
 
 /// Several stores, read as the groups of one.

@@ -3,11 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
+use raftlog_model::GroupId;
+use raftlog_model::change::Losses;
 use schemars::JsonSchema;
 use serde::Serialize;
-
-use crate::model::GroupId;
-use crate::model::change::Losses;
 
 /// A loss with a reason that is specific to the source. Unless the operator accepts the loss, the
 /// reason becomes the message of the refusal.

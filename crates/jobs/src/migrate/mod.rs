@@ -86,7 +86,14 @@ pub use crate::layout_file;
 
 use std::path::{Path, PathBuf};
 
-use crate::event::{Observer, Stopped};
+use raftlog_model::event::{Observer, Stopped};
+use raftlog_model::{Code, Findings, GroupId, TimeForm};
+use raftlog_store::embedded::{Forecast, Instructions, Rollback};
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Input, Owner, SinkOptions, Snapshots, Store, StoreError};
+use raftlog_vfs::Clock;
+
 use crate::migrate::comparison::compare;
 use crate::migrate::copy::copy;
 use crate::migrate::decoded::Decoded;
@@ -95,13 +102,7 @@ use crate::migrate::other_tables::{SecondFile, Sharing};
 use crate::migrate::prepare::{Planned, plan};
 use crate::migrate::publish::publish;
 use crate::migrate::source_files::SourceFiles;
-use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
-use crate::store::embedded::{Forecast, Instructions, Rollback};
-use crate::store::redb::described::LogLayout;
-use crate::store::target::Target;
-use crate::store::{Format, Input, Owner, SinkOptions, Snapshots, Store, StoreError};
-use crate::vfs::Clock;
 
 pub use formats::RealTargets;
 #[doc(hidden)]

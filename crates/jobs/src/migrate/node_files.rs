@@ -4,18 +4,19 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::migrate::Task;
-use crate::migrate::other_tables::Sharing;
-use crate::store::embedded::{NodeRecord, StoreKind};
-use crate::store::fastlog::FastLogStore;
-use crate::store::open::app_files::{
+use raftlog_store::embedded::{NodeRecord, StoreKind};
+use raftlog_store::fastlog::FastLogStore;
+use raftlog_store::open::app_files::{
     AppFiles, app_files_at, has_own_writes, has_run, is_same_place, kind_of_store, usual_fastlog,
 };
-use crate::store::redb::tables_of_file;
-use crate::store::target::Target;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Input, StoreError};
-use crate::vfs::{Fs, parent_of};
+use raftlog_store::redb::tables_of_file;
+use raftlog_store::target::Target;
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Format, Input, StoreError};
+use raftlog_vfs::{Fs, parent_of};
+
+use crate::migrate::Task;
+use crate::migrate::other_tables::Sharing;
 
 /// The name that raftlog proposes for the file of a state machine.
 const USUAL_STATE: &str = "state.redb";

@@ -14,21 +14,22 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::migrate::RealTargets;
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_store::open::outdated_conversion;
+use raftlog_store::redb::described::own_records::OwnKeys;
+use raftlog_store::redb::other_tables::{
+    Join, Keep, Progress, Split, StateFile, log_only, other_keys,
+};
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Input, LogSink, Store, StoreError};
+use raftlog_vfs::{Clock, Fs, parent_of};
+
 use crate::migrate::comparison::{Verified, set_aside};
 use crate::migrate::publish::SplitFile;
 use crate::migrate::unread::refuse_doubts;
-use crate::migrate::{Error, LossName, Outcome, Plan, Source, Task, convert, rollback};
-use crate::store::Input;
-use crate::store::open::outdated_conversion;
-use crate::store::redb::described::own_records::OwnKeys;
-use crate::store::redb::other_tables::{
-    Join, Keep, Progress, Split, StateFile, log_only, other_keys,
+use crate::migrate::{
+    Error, LossName, Outcome, Plan, RealTargets, Source, Task, convert, rollback,
 };
-use crate::store::target::Target;
-use crate::store::{Format, LogSink, Store, StoreError};
-use crate::vfs::{Clock, Fs, parent_of};
 
 /// The redb file for everything that is not the log.
 #[derive(Debug)]

@@ -8,20 +8,21 @@ mod state_file;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::event::{Observer, Phase};
+use raftlog_model::GroupId;
+use raftlog_model::event::{Observer, Phase};
+use raftlog_store::embedded::Instructions;
+use raftlog_store::redb::described::own_records::{Departure, OwnRollback, state_with_own_records};
+use raftlog_store::redb::other_tables::Split;
+use raftlog_store::target::Target;
+use raftlog_store::{Format, RedbFormat, StoreError};
+
 use crate::migrate::other_tables::{SecondFile, Sharing, refuse_same_place, watched};
 use crate::migrate::{
     Error, LossName, Options, Outcome, Request, Source, Task, convert, outcome_of,
 };
-use crate::model::GroupId;
-use crate::store::embedded::Instructions;
-use crate::store::redb::described::own_records::{Departure, OwnRollback, state_with_own_records};
-use crate::store::redb::other_tables::Split;
-use crate::store::target::Target;
-use crate::store::{Format, RedbFormat, StoreError};
+use state_file::{loss_with_file, loss_without_file};
 
 pub(super) use state_file::is_unconfirmed_state;
-use state_file::{loss_with_file, loss_without_file};
 
 /// What to do with a FastLog that was converted without own records.
 pub(crate) const CONVERT_AGAIN: &str = "return to redb with `revert`, or with `rollback` \

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use raftlog_model::{GroupId, LogIndex};
+use raftlog_store::target::Sealed;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::migrate::LossName;
-use crate::model::{GroupId, LogIndex};
-use crate::store::target::Sealed;
 
 /// The `result` field in the JSON output of `migrate`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]

@@ -3,7 +3,19 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::rules::Surroundings;
+use raftlog_model::{Code, Findings, GroupId, IndexRange, LogState, Severity};
+use raftlog_store::embedded::{NodeRecord, adopt_empty_tables, fold_records, record_departure};
+use raftlog_store::open::note_in_target;
+use raftlog_store::redb::SAVEPOINTS;
+use raftlog_store::target::Target;
+use raftlog_store::{
+    BatchListener, ENCRYPTED_PAYLOADS, EntryBatch, Format, Input, Owner, Profile, Recognised,
+    SUPERSEDED_RECORDS, SpaceEstimator, StoreError,
+};
+use raftlog_vfs::parent_of;
+
 use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::early_copy::EarlyCopy;
 use crate::migrate::group::Group;
@@ -13,18 +25,7 @@ use crate::migrate::{
     ACCEPTABLE, Error, Loss, LossName, Migration, Options, Outcome, Plan, Source, Task, rollback,
     state_machine, unmigrated_snapshots_note, unread,
 };
-use crate::model::{Code, Findings, GroupId, IndexRange, LogState, Severity};
 use crate::node::{EntryVisitor, Reader, describe_group};
-use crate::rules::Surroundings;
-use crate::store::embedded::{NodeRecord, adopt_empty_tables, fold_records, record_departure};
-use crate::store::open::note_in_target;
-use crate::store::redb::SAVEPOINTS;
-use crate::store::target::Target;
-use crate::store::{
-    BatchListener, ENCRYPTED_PAYLOADS, EntryBatch, Format, Input, Owner, Profile, Recognised,
-    SUPERSEDED_RECORDS, SpaceEstimator, StoreError,
-};
-use crate::vfs::parent_of;
 
 /// A migration that may begin.
 pub(super) struct Planned<'t> {

@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::StoreError;
+use raftlog_store::target::{Sealed, Target};
+use raftlog_vfs::parent_of;
+
 use crate::migrate::comparison::Verified;
-use crate::store::StoreError;
-use crate::store::target::{Sealed, Target};
-use crate::vfs::parent_of;
 
 /// The file into which a split has written the other tables.
 pub(super) struct SplitFile {

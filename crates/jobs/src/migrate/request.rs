@@ -4,29 +4,30 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::event::Observer;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Wording, facts_only};
+use raftlog_model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
+use raftlog_store::embedded::{NamedKey, Obstacle};
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::servers::{UNKNOWN_PROGRAM, may_be_application};
+use raftlog_store::target::Target;
+use raftlog_store::{
+    Format, Input, OpenOptions, OpenStore, Recognised, RedbFormat, RedbSchema, SinkOptions,
+    StoreError, unwatched,
+};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::migrate::decoded::{Decoded, has_unusable_rows};
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::node_files::note_about_later_fastlog;
 use crate::migrate::resolve::{Resolved, resolve, resolve_options};
 use crate::migrate::rollback::{self, NodeRollback};
-use crate::migrate::unnamed_group::LeftOut;
+use crate::migrate::unnamed_group::{self, LeftOut};
 use crate::migrate::{
     Destined, Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task,
-    Unconfirmed, outcome_of, unnamed_group,
+    Unconfirmed, outcome_of,
 };
-use crate::model::remedy::{Wording, facts_only};
-use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
 use crate::node::advise;
-use crate::store::embedded::{NamedKey, Obstacle};
-use crate::store::redb::described::LogLayout;
-use crate::store::servers::{UNKNOWN_PROGRAM, may_be_application};
-use crate::store::target::Target;
-use crate::store::{
-    Format, Input, OpenOptions, OpenStore, Recognised, RedbFormat, RedbSchema, SinkOptions,
-    StoreError, unwatched,
-};
-use crate::vfs::{Clock, Fs};
 
 /// A migration as an operator asks for it. What is left open follows from the source: the form of
 /// append times, and the schema, tables and file format of a redb target.
@@ -57,7 +58,7 @@ pub struct Request {
     #[doc(hidden)]
     pub redb_keys: Vec<NamedKey>,
     /// For a conversion from redb to FastLog: whether the application opens the result with
-    /// [`RecordStore`](crate::fastlog::RecordStore), and keeps writing its own records.
+    /// [`RecordStore`](raftlog_fastlog::RecordStore), and keeps writing its own records.
     pub own_records: bool,
     /// For a conversion to FastLog: declares that the application rolls back with `export_to`, which settles
     /// the questions about `raftlog rollback`. The FastLog records it.
@@ -151,7 +152,7 @@ impl Request {
         target: &Path,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
-        let fs = &crate::store::with_strict_reads(fs);
+        let fs = &raftlog_store::with_strict_reads(fs);
         let opened = self.open_source(fs, clock, source)?;
         let check = if self.to == Format::Redb { Target::check_for_redb } else { Target::check };
         let replace_partial = false;

@@ -1,17 +1,18 @@
 //! Makes every choice that a [`Request`] leaves open, from what the source holds. Nothing is written.
 
-use crate::event::Observer;
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, TimeForm};
+use raftlog_store::embedded::{Forecast, Instructions, Rollback};
+use raftlog_store::redb::described::{LogLayout, SCHEMA_NAME};
+use raftlog_store::redb::origin;
+use raftlog_store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
+use raftlog_store::{Format, Input, Owner, RedbSchema, SinkOptions, Store, StoreError};
+
 use crate::migrate::other_tables::SecondFile;
 use crate::migrate::unconfirmed::unconfirmed;
 use crate::migrate::{
     Error, Options, OtherTables, RealTargets, Request, Source, Unconfirmed, own_records, rollback,
 };
-use crate::model::{GroupId, TimeForm};
-use crate::store::embedded::{Forecast, Instructions, Rollback};
-use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
-use crate::store::redb::origin;
-use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
-use crate::store::{Format, Input, Owner, RedbSchema, SinkOptions, Store, StoreError};
 
 /// A request with every choice made for one source.
 pub(super) struct Resolved<'p> {

@@ -16,20 +16,21 @@ mod trial;
 
 use std::path::Path;
 
+use raftlog_model::{Code, Finding, GroupId, IndexRange, Severity};
+use raftlog_store::codec::ValueCodec;
+use raftlog_store::embedded::{
+    Declarations, Forecast, Instructions, Obstacle, Omission, Rollback, USE_IMPORT_FROM,
+};
+use raftlog_store::open::app_files::{newer_votes_in, take_newer_vote};
+use raftlog_store::redb::described::{LogLayout, SCHEMA_NAME};
+use raftlog_store::redb::other_tables::LogView;
+use raftlog_store::{Format, Input, LogSource, Store, StoreError};
+use raftlog_vfs::Fs;
+
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::resolve::resolve_options;
 use crate::migrate::{LossName, Options, RealTargets, Request, Source, layout_file, own_records};
-use crate::model::{Code, Finding, GroupId, IndexRange, Severity};
 use crate::node::describe_groups;
-use crate::store::codec::ValueCodec;
-use crate::store::embedded::{
-    Declarations, Forecast, Instructions, Obstacle, Omission, Rollback, USE_IMPORT_FROM,
-};
-use crate::store::open::app_files::{newer_votes_in, take_newer_vote};
-use crate::store::redb::described::{LogLayout, SCHEMA_NAME};
-use crate::store::redb::other_tables::LogView;
-use crate::store::{Format, Input, LogSource, Store, StoreError};
-use crate::vfs::Fs;
 
 pub(super) use forecast::warning_about_start;
 pub use forecast::{groups_with_unproven_snapshot, questions_about_layout, rollback_obstacles};

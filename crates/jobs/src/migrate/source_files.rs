@@ -3,9 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::Store;
+use raftlog_vfs::{Fs, Metadata};
+
 use crate::migrate::Error;
-use crate::store::Store;
-use crate::vfs::{Fs, Metadata};
 
 /// The size, time and other metadata that the source's files had before the plan was made.
 pub(super) struct SourceFiles<'f> {

@@ -2,17 +2,18 @@
 //! A program would start on such a file, and skip entries whose effects are gone. Also keeps a state
 //! machine in keys from moving into a FastLog, where nothing would update it.
 
-use crate::migrate::loss::ExplainedLoss;
-use crate::migrate::other_tables::Sharing;
-use crate::migrate::{LossName, Options, Source};
-use crate::model::{GroupId, LogIndex, LogState};
-use crate::store::embedded::TABLES_FILE;
-use crate::store::redb::other_tables::{
+use raftlog_model::{GroupId, LogIndex, LogState};
+use raftlog_store::embedded::TABLES_FILE;
+use raftlog_store::redb::other_tables::{
     Applied, Join, StateKeys, Whereabouts, applied, had_value_on_redb, purged_on_redb,
     set_whereabouts, whereabouts,
 };
-use crate::store::{Format, Store};
-use crate::vfs::Fs;
+use raftlog_store::{Format, Store};
+use raftlog_vfs::Fs;
+
+use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::other_tables::Sharing;
+use crate::migrate::{LossName, Options, Source};
 
 /// Records in the state of a group that moves to FastLog whether it leaves other tables behind.
 pub(super) fn record_whereabouts(

@@ -15,16 +15,17 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, Mutex};
 
-use super::*;
-use crate::event::{Event, Phase, Unobserved};
-use crate::model::{
+use raftlog_model::event::{Event, Phase, Unobserved};
+use raftlog_model::{
     Candidate, Entry, EntryKind, FaultKind, Finding, HardState, LogId, LogIndex, LogState,
     SharedBytes, SnapshotNote, StableValue, Term, Vote,
 };
-use crate::store::memory::{EVERYTHING, MemoryStore, entry, located, place};
-use crate::store::{Holds, LogSink, Profile, SpaceEstimator, VoteForm};
-use crate::vfs::os::{OsClock, OsFs};
-use crate::vfs::{Fs, OpenMode};
+use raftlog_store::memory::{EVERYTHING, MemoryStore, entry, located, place};
+use raftlog_store::{Holds, LogSink, Profile, SpaceEstimator, VoteForm};
+use raftlog_vfs::os::{OsClock, OsFs};
+use raftlog_vfs::{Fs, OpenMode};
+
+use super::*;
 use memory_targets::{MINIMAL_PROFILE, TestMigration, test_migration};
 
 /// A log without faults: entries 1 and 2 of term 1, and entry 3 of term 2.
@@ -84,7 +85,7 @@ fn a_dry_run_plans_and_writes_nothing() {
 fn log_with_everything() -> MemoryStore {
     let mut store = MemoryStore::of(&[(5, 1), (6, 1), (9, 2), (10, 2)]);
     store.other_contents = vec![("users".to_owned(), 12)];
-    store.checked.counts = vec![(crate::store::SUPERSEDED_RECORDS, 4)];
+    store.checked.counts = vec![(raftlog_store::SUPERSEDED_RECORDS, 4)];
     let state = store.unnamed_state();
     state.snapshot = Some(SnapshotNote {
         index: LogIndex(8),
@@ -100,16 +101,16 @@ fn log_with_everything() -> MemoryStore {
     };
     state.stable.insert(b"CurrentTerm".to_vec(), StableValue::bytes(b"2"));
     state.stable.insert(b"other".to_vec(), StableValue::bytes(b"x"));
-    let instant = crate::model::AppendInstant {
+    let instant = raftlog_model::AppendInstant {
         unix_seconds: 5,
         nanoseconds: 0,
-        form: crate::model::TimeForm::Old,
-        zone: crate::model::Zone::Utc,
+        form: raftlog_model::TimeForm::Old,
+        zone: raftlog_model::Zone::Utc,
     };
     let last = store.unnamed_entry(3);
     last.kind = EntryKind::Noop;
     last.extra.extensions = Some(SharedBytes::from(b"e".as_slice()));
-    last.extra.appended_at = crate::model::AppendTime::At(instant);
+    last.extra.appended_at = raftlog_model::AppendTime::At(instant);
     last.extra.note = SharedBytes::from(b"n".as_slice());
     store
 }

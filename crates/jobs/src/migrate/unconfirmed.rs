@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 
+use raftlog_model::{GroupId, IndexRange, LogIndex, LogState};
+use raftlog_store::codec::ValueCodec;
+use raftlog_store::embedded::{GroupLayout, Instructions, RedbPlace};
+use raftlog_store::open::app_files::{AppFiles, lacks_log};
+use raftlog_store::redb::RedbStore;
+use raftlog_store::{LogSource, RedbSchema, StoreError};
+use raftlog_vfs::{FileKind, Fs};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::migrate::{Options, Source, rollback};
-use crate::model::{GroupId, IndexRange, LogIndex, LogState};
-use crate::store::codec::ValueCodec;
-use crate::store::embedded::{GroupLayout, Instructions, RedbPlace};
-use crate::store::open::app_files::{AppFiles, lacks_log};
-use crate::store::redb::RedbStore;
-use crate::store::{LogSource, RedbSchema, StoreError};
-use crate::vfs::{FileKind, Fs};
 
 /// A table or a record that is written as declared, because raftlog has seen no example of it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]

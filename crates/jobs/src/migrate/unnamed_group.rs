@@ -1,11 +1,12 @@
 //! A conversion that may take only one of the groups of a node, or may leave its only group without a name.
 
+use raftlog_model::GroupId;
+use raftlog_store::embedded::{RedbPlace, records_only_tables};
+use raftlog_store::redb::possible_logs;
+use raftlog_store::{Format, Input, Store, StoreError, quoted};
+use raftlog_vfs::Fs;
+
 use crate::migrate::Request;
-use crate::model::GroupId;
-use crate::store::embedded::{RedbPlace, records_only_tables};
-use crate::store::redb::possible_logs;
-use crate::store::{Format, Input, Store, StoreError, quoted};
-use crate::vfs::Fs;
 
 /// How many tables of other groups a note lists.
 const LISTED_MAX: usize = 3;

@@ -2,12 +2,13 @@
 
 use std::ops::ControlFlow;
 
+use raftlog_model::{Code, Severity};
+use raftlog_store::{Format, Level, Store, StoreError};
+
 use crate::migrate::decoded::refuse_rows;
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{Error, LossName, Options, Source};
-use crate::model::{Code, Severity};
-use crate::store::{Format, Level, Store, StoreError};
 
 fn refusal(source: Source<'_>, what: String) -> Error {
     let next_step =

@@ -6,16 +6,16 @@ mod placement;
 
 use std::collections::BTreeSet;
 
+use raftlog_model::{EntryKind, GroupId, IndexRange, LogId};
+use raftlog_store::codec::ValueCodec;
+use raftlog_store::embedded::{EntryForm, Marks, recorded_node_id};
+use raftlog_store::servers::Recovers;
+use raftlog_store::{Format, Recognised};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{EntryKind, GroupId, IndexRange, LogId};
 use crate::node::election::Given;
 use crate::node::{Log, Membership, NodeState};
-use crate::store::codec::ValueCodec;
-use crate::store::embedded::{EntryForm, Marks, recorded_node_id};
-use crate::store::servers::Recovers;
-use crate::store::{Format, Recognised};
 
 pub(crate) use names::{NamedNode, identify};
 pub(crate) use placement::{contradicts_ids, contradicts_names, is_sharded};

@@ -7,8 +7,9 @@
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeSet;
 
+use raftlog_model::{GroupId, IndexRange, LogId, LogIndex, Server, Term};
+
 use crate::decode::same_servers;
-use crate::model::{GroupId, IndexRange, LogId, LogIndex, Server, Term};
 use crate::node::application::current_membership;
 use crate::node::election::{ElectionFacts, Electorate, Given, is_application};
 use crate::node::{Log, Membership, NodeState};

@@ -2,12 +2,13 @@
 //! its vote, and a `peers.json`. An operator writes that file to replace the membership of a
 //! hashicorp/raft cluster, and the server reads it at its next start.
 
-use crate::model::remedy::{Precaution, Rejoin, Remedy};
-use crate::model::{Code, FaultKind, Finding, GroupId, Server, Severity};
+use raftlog_model::remedy::{Precaution, Rejoin, Remedy};
+use raftlog_model::{Code, FaultKind, Finding, GroupId, Server, Severity};
+use raftlog_store::Snapshots;
+use raftlog_store::servers::IdFile;
+
 use crate::node::identity::{candidate_name, has_hex_ids, is_vote_for};
 use crate::node::{Evidence, Identity, Log, Membership, NodeState, Recovery};
-use crate::store::Snapshots;
-use crate::store::servers::IdFile;
 
 // Values of [`Recovery::is_obstacle`].
 const OBSTACLE: bool = true;

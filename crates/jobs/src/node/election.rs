@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlog_model::{Code, GroupId, HardState, IndexRange, LogId, LogIndex, Server, Term};
+
 use crate::decode::same_servers;
-use crate::model::{Code, GroupId, HardState, IndexRange, LogId, LogIndex, Server, Term};
 use crate::node::identity::{has_hex_ids, is_vote_for, member_id};
 use crate::node::{Evidence, Hindrance, Log, Membership, NodeState, Recovery};
 

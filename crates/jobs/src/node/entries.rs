@@ -1,22 +1,23 @@
 //! One pass over the entries of a log: it checks each against the rules of Raft, and shows it to those
 //! who have asked.
 
-use crate::decode::{self, MembershipPayload};
-use crate::event::{EntryCount, Meter, Observer};
-use crate::model::{
+use raftlog_model::event::{EntryCount, Meter, Observer};
+use raftlog_model::rules::Checker;
+use raftlog_model::{
     Code, Entry, EntryHead, EntryKind, Finding, Findings, GroupId, HeadRun, IndexRange, LogIndex,
     LogState, Memberships, Place,
 };
+use raftlog_store::ahead::for_each_batch;
+use raftlog_store::{
+    EntryBatch, HeadPiece, HeadRuns, Input, Located, LocatedHead, Store, StoreError,
+};
+
+use crate::decode::{self, MembershipPayload};
 use crate::node::HeadVisitor;
 use crate::node::log::LogReader;
 use crate::node::reader::{Damage, fault_if_damage};
 use crate::node::requests::BadRequests;
 use crate::node::times::UnreadableTimes;
-use crate::rules::Checker;
-use crate::store::ahead::for_each_batch;
-use crate::store::{
-    EntryBatch, HeadPiece, HeadRuns, Input, Located, LocatedHead, Store, StoreError,
-};
 
 /// A callback for the entries of a log that is being read. Consecutive entries with the same term
 /// and kind form a run, which is read in one step where possible.

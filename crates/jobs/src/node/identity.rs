@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{Candidate, EntryKind, Server, Vote};
+use raftlog_model::{Candidate, EntryKind, Server, Vote};
+use raftlog_store::embedded::Marks;
+use raftlog_store::raft_engine::{is_peer, peer_address};
+use raftlog_store::servers::owner_of_keys;
+use raftlog_store::{MemberAndCluster, Recognised};
+
 use crate::node::{Log, Membership, NodeState, application};
-use crate::store::embedded::Marks;
-use crate::store::raft_engine::{is_peer, peer_address};
-use crate::store::servers::owner_of_keys;
-use crate::store::{MemberAndCluster, Recognised};
 
 /// Which member of its cluster a node is.
 #[derive(Clone, Debug, PartialEq, Eq)]

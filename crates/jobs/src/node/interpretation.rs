@@ -1,8 +1,9 @@
 //! Tells the errors that rest on raftlog's reading of an application's rows from those that are certain.
 
-use crate::model::{Code, Finding};
+use raftlog_model::{Code, Finding};
+use raftlog_store::embedded::is_interpreted;
+
 use crate::node::NodeState;
-use crate::store::embedded::is_interpreted;
 
 /// The rules about what rows mean. The others are about checksums, files and the state machine.
 const ABOUT_ROWS: [Code; 10] = [

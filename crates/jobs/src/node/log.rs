@@ -2,14 +2,15 @@
 
 use std::cmp::Reverse;
 
-use crate::model::{
+use raftlog_model::{
     Code, EntryHead, EntryKind, Finding, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState,
 };
+use raftlog_store::embedded::StoredConfState;
+use raftlog_store::open::{memberships, records_initial_members};
+use raftlog_store::{Input, Snapshot, StoreError};
+
 use crate::node::membership::{MembershipEntries, full_membership, membership_of_snapshot};
 use crate::node::{Log, Membership};
-use crate::store::embedded::StoredConfState;
-use crate::store::open::{memberships, records_initial_members};
-use crate::store::{Input, Snapshot, StoreError};
 
 /// Maximum number of holes in [`Log::holes`]. [`Log::holes_total`] counts all of them.
 const HOLES_MAX: usize = 1_000;

@@ -4,13 +4,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::event::Observer;
-use crate::model::{IndexRange, LogIndex};
+use raftlog_model::event::Observer;
+use raftlog_model::{IndexRange, LogIndex};
+use raftlog_store::servers::Voters;
+use raftlog_store::{Format, Level, OpenError, OpenOptions, OpenStore, StoreError};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::node::other_logs::rivals;
 use crate::node::{Log, NodeState, watching};
-use crate::store::servers::Voters;
-use crate::store::{Format, Level, OpenError, OpenOptions, OpenStore, StoreError};
-use crate::vfs::{Clock, Fs};
 
 /// A store that is open, and what was read of it and of the files beside it.
 pub(crate) struct ReadLog {

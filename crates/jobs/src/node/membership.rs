@@ -7,18 +7,19 @@ mod stored;
 
 use std::collections::BTreeSet;
 
-use crate::decode::{self, IdNotation, JointStep};
-use crate::model::{
+use raftlog_model::{
     Dialect, Entry, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Server,
     SharedBytes, Suffrage,
 };
+use raftlog_store::embedded::{EntryForm, Marks};
+use raftlog_store::open::{memberships, profile};
+use raftlog_store::raft_engine::is_peer;
+use raftlog_store::redb::described::RecordedLayout;
+use raftlog_store::snapshots::etcd;
+use raftlog_store::{Format, SinkOptions, Snapshot, Store, StoreError};
+
+use crate::decode::{self, IdNotation, JointStep};
 use crate::node::Membership;
-use crate::store::embedded::{EntryForm, Marks};
-use crate::store::open::{memberships, profile};
-use crate::store::raft_engine::is_peer;
-use crate::store::redb::described::RecordedLayout;
-use crate::store::snapshots::etcd;
-use crate::store::{Format, SinkOptions, Snapshot, Store, StoreError};
 
 /// Maximum number of membership changes to track. If a log has more, its membership is unknown.
 /// Real clusters see a few changes a year.

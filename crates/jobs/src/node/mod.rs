@@ -29,14 +29,14 @@ mod times;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use crate::event::Observer;
-use crate::model::{Code, EntryHead, Finding, Findings, GroupId, Server, Severity};
-use crate::store::servers::{Advisor, owner_of_keys};
-use crate::store::{Input, Level, Owner, StateMark, StoreError};
+use raftlog_model::event::Observer;
+use raftlog_model::{Code, EntryHead, Finding, Findings, GroupId, Server, Severity};
+use raftlog_store::servers::{Advisor, owner_of_keys};
+use raftlog_store::{Input, Level, Owner, StateMark, StoreError};
+
 use reader::Purpose;
 use resuming::Grant;
 
-pub use crate::store::servers::{Log, Membership};
 pub use cluster::Cluster;
 pub(crate) use cluster::Hindrance;
 pub(crate) use entries::EntryVisitor;
@@ -44,6 +44,7 @@ pub use identity::{Evidence, Identity};
 pub(crate) use interpretation::is_about_rows;
 pub(crate) use membership::{CHANGES_MAX, MembershipReader};
 pub use opening::{lock_note, watching};
+pub use raftlog_store::servers::{Log, Membership};
 pub(crate) use reader::{Reader, damage_outside_entries};
 #[doc(hidden)]
 pub use resuming::notes_on_old_leader;
@@ -232,7 +233,7 @@ impl NodeState {
     }
 
     /// The last chunk at which a start with a `peers.json` would crash. A summary has this finding too.
-    pub(crate) fn unreplayable_chunk(&self) -> Option<crate::model::LogIndex> {
+    pub(crate) fn unreplayable_chunk(&self) -> Option<raftlog_model::LogIndex> {
         let is_note = |finding: &&Finding| {
             finding.code == Code::HARMFUL_START && finding.severity == Severity::Info
         };

@@ -2,9 +2,9 @@
 
 use std::ops::ControlFlow;
 
-use crate::event::{Meter, Observer, Phase, Stopped};
-use crate::store::{OpeningWatch, Recognised, StoreFile};
-use crate::vfs::Fs;
+use raftlog_model::event::{Meter, Observer, Phase, Stopped};
+use raftlog_store::{OpeningWatch, Recognised, StoreFile};
+use raftlog_vfs::Fs;
 
 /// Lets `observer` see the progress of `open`, which may have to read the whole store.
 pub fn watching<T>(

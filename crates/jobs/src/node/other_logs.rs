@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
-use crate::model::{Code, Finding, Severity};
-use crate::store::journal::{self, Recorded, Status};
-use crate::store::open::{format_of_remains, interrupted_import, recognise};
-use crate::store::{Format, Found, OpenOptions, Recognised, servers};
-use crate::vfs::Fs;
+use raftlog_model::{Code, Finding, Severity};
+use raftlog_store::journal::{self, Recorded, Status};
+use raftlog_store::open::{format_of_remains, interrupted_import, recognise};
+use raftlog_store::{Format, Found, OpenOptions, Recognised, servers};
+use raftlog_vfs::Fs;
 
 /// A log below a directory.
 pub struct LogBelow {

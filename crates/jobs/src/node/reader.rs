@@ -3,34 +3,32 @@
 
 use std::collections::BTreeSet;
 
-use crate::decode::order::is_encoded_by_each_node;
-use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::layout_file;
-use crate::model::LogIndex;
-use crate::model::remedy::{Rejoin, Remedy};
-use crate::model::{
-    Code, FaultKind, Finding, Findings, GroupId, IndexRange, LogState, Place, Severity,
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase, Stopped};
+use raftlog_model::remedy::{Rejoin, Remedy};
+use raftlog_model::rules::{Checker, PurgeMark, Surroundings};
+use raftlog_model::{
+    Code, FaultKind, Finding, Findings, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
 };
+use raftlog_store::embedded::{Boundaries, ConfirmedMarks};
+use raftlog_store::open::app_files::take_newer_vote;
+use raftlog_store::open::{memberships, purge_mark, terms_may_fall};
+use raftlog_store::redb::described::SCHEMA_NAME;
+use raftlog_store::redb::described::own_records::cannot_read_vote;
+use raftlog_store::redb::{Unread, places_of_vote, was_read_without_terms};
+use raftlog_store::servers::libraries::{commit_before_log, reads_from_first_entry};
+use raftlog_store::snapshots::{Proven, is_hashicorp_format};
+use raftlog_store::{
+    BatchListener, Checked, Format, Input, Level, Snapshots, StateMark, Store, StoreError,
+};
+
+use crate::decode::order::is_encoded_by_each_node;
+use crate::layout_file;
 use crate::node::application::{Application, is_embedded};
 use crate::node::entries::{EntryVisitor, Onlookers, Pass};
 use crate::node::log::LogReader;
 use crate::node::snapshots::{changed_values, check_snapshots, foreign_snapshot};
 use crate::node::{
     HeadVisitor, Keys, Log, NodeState, StoreCheckStats, advisor, contradictions, identity,
-};
-use crate::rules::PurgeMark;
-use crate::rules::{Checker, Surroundings};
-use crate::store::Store;
-use crate::store::embedded::{Boundaries, ConfirmedMarks};
-use crate::store::open::app_files::take_newer_vote;
-use crate::store::open::{memberships, purge_mark, terms_may_fall};
-use crate::store::redb::described::SCHEMA_NAME;
-use crate::store::redb::described::own_records::cannot_read_vote;
-use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
-use crate::store::servers::libraries::{commit_before_log, reads_from_first_entry};
-use crate::store::snapshots::{Proven, is_hashicorp_format};
-use crate::store::{
-    BatchListener, Checked, Format, Input, Level, Snapshots, StateMark, StoreError,
 };
 
 /// Implements [`NodeState::read`].

@@ -1,10 +1,10 @@
 //! Finds the requests that a node's server cannot apply: those that do not decode, those of a
 //! type that no known release has, and those in chunks, which a start with a `peers.json` does not join.
 
-use crate::model::remedy::{Obstacle, Rejoin, Remedy};
-use crate::model::{Code, EntryKind, Finding, GroupId, LogIndex, LogState, Place, Severity};
-use crate::store::servers::decoders::Decoder;
-use crate::store::{Input, Located};
+use raftlog_model::remedy::{Obstacle, Rejoin, Remedy};
+use raftlog_model::{Code, EntryKind, Finding, GroupId, LogIndex, LogState, Place, Severity};
+use raftlog_store::servers::decoders::Decoder;
+use raftlog_store::{Input, Located};
 
 /// So many requests that do not decode are reported.
 const BROKEN_MAX: usize = 64;

@@ -9,11 +9,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
-use crate::event::Observer;
-use crate::model::{Candidate, Code, Finding, GroupId, LogState, Severity, StableMap, Term};
+use raftlog_model::event::Observer;
+use raftlog_model::{Candidate, Code, Finding, GroupId, LogState, Severity, StableMap, Term};
+use raftlog_store::embedded::{EntryForm, Marks, RustLibrary, uncommitted_end};
+use raftlog_store::{Input, Level, StoreError};
+
 use crate::node::{Evidence, Log, Membership, NodeState};
-use crate::store::embedded::{EntryForm, Marks, RustLibrary, uncommitted_end};
-use crate::store::{Input, Level, StoreError};
 
 pub(crate) fn lets_leader_resume(state: &LogState) -> bool {
     Marks::of(state).is_some_and(|marks| marks.lets_leader_resume())

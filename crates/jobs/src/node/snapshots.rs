@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
-use crate::event::{Meter, Observer, Phase};
-use crate::model::remedy::Remedy;
-use crate::model::{Code, Finding, GroupId, IndexRange, LogState, Place, Server};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::remedy::Remedy;
+use raftlog_model::{Code, Finding, GroupId, IndexRange, LogState, Place, Server};
+use raftlog_store::snapshots::Proven;
+use raftlog_store::{HeadPiece, Input, Level, Snapshot, Snapshots, StoreError};
+
 use crate::node::Log;
 use crate::node::log::LogReader;
-use crate::store::snapshots::Proven;
-use crate::store::{HeadPiece, Input, Level, Snapshot, Snapshots, StoreError};
 
 /// Checks the snapshots next to a log, if there are any.
 ///

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 
-use crate::model::remedy::{Advice, Remedy, RepairEffect};
-use crate::model::{Code, Finding, Findings, GroupId, Severity};
+use raftlog_model::remedy::{Advice, Remedy, RepairEffect};
+use raftlog_model::{Code, Finding, Findings, GroupId, Severity};
+use raftlog_store::servers::questions::{Case, Checkup, Effect, Outlook};
+use raftlog_store::servers::{differ_in_one_byte, is_uuid};
+use raftlog_store::{Input, Owner, Recognised, Snapshots};
+use raftlog_vfs::Fs;
+
 use crate::node::{Log, NodeState};
-use crate::store::servers::questions::{Case, Checkup, Effect, Outlook};
-use crate::store::servers::{differ_in_one_byte, is_uuid};
-use crate::store::{Input, Owner, Recognised, Snapshots};
-use crate::vfs::Fs;
 
 pub(crate) const LOST_ID: &str =
     "node-id does not contain the id of the cluster's sole member, so the node is never elected";

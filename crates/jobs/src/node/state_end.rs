@@ -1,7 +1,7 @@
 //! The position of a snapshot or store in its history.
 
-use crate::model::{LogIndex, Term};
-use crate::store::StateMark;
+use raftlog_model::{LogIndex, Term};
+use raftlog_store::StateMark;
 
 /// How far a snapshot or store has come.
 #[derive(Clone, Copy, Debug)]

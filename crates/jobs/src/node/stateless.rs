@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::store::open::app_files::has_no_rows;
-use crate::vfs::{Fs, is_file_system_folder};
+use raftlog_store::open::app_files::has_no_rows;
+use raftlog_vfs::{Fs, is_file_system_folder};
 
 /// Whether no server has run on `dir` yet, or its application has removed all its groups. It may contain hidden
 /// files, empty folders, redb files without rows, and folders of the file system such as `lost+found`.

@@ -3,8 +3,8 @@
 //! A leader that has lost its followers still appends the requests that arrive, but answers none of them. Its
 //! clients wait, so such a tail is short. A long tail suggests that the writes were acknowledged.
 
-use crate::model::{AppendTime, AsEntryRef, GroupId, IndexRange, Term};
-use crate::store::Store;
+use raftlog_model::{AppendTime, AsEntryRef, GroupId, IndexRange, Term};
+use raftlog_store::Store;
 
 /// A tail is long from this number of appends on. Concurrent requests share an append and its time.
 pub(crate) const LONG_APPENDS: u64 = 20;

@@ -3,8 +3,8 @@
 
 use std::collections::VecDeque;
 
-use crate::model::{GroupId, HeadRun, IndexRange, LogIndex, Term};
-use crate::store::{HeadPiece, Store, StoreError};
+use raftlog_model::{GroupId, HeadRun, IndexRange, LogIndex, Term};
+use raftlog_store::{HeadPiece, Store, StoreError};
 
 /// Of a log with more elections or holes, only the newest are remembered.
 const RUNS_MAX: usize = 4_096;

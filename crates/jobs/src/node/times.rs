@@ -2,12 +2,12 @@
 //! two encodings, the old or the new form ([`TimeForm`]). Some server releases read only one form.
 //! A log in the other form is sound, but these releases do not start on it.
 
-use crate::model::remedy::Remedy;
-use crate::model::{AppendTime, Code, FaultKind, Finding, GroupId, LogIndex, Place, TimeForm};
-use crate::store::Input;
-use crate::store::releases::{Refusal, Trouble};
-use crate::store::{Located, Owner};
 use std::path::PathBuf;
+
+use raftlog_model::remedy::Remedy;
+use raftlog_model::{AppendTime, Code, FaultKind, Finding, GroupId, LogIndex, Place, TimeForm};
+use raftlog_store::releases::{Refusal, Trouble};
+use raftlog_store::{Input, Located, Owner};
 
 /// Counts append times that the node's server cannot read.
 pub(super) struct UnreadableTimes {

@@ -6,14 +6,14 @@
 
 use std::collections::BTreeSet;
 
+use raftlog_model::{GroupId, LogIndex, LogState, Term};
+use raftlog_store::Store;
+use raftlog_store::salvage::{Salvage, StateOrigin, indexes_not_kept};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{GroupId, LogIndex, LogState, Term};
 use crate::node::is_placeholder;
 use crate::repair::{BaseUse, Repair, UnusedKind, may_misread_near_damage};
-use crate::store::Store;
-use crate::store::salvage::{Salvage, StateOrigin, indexes_not_kept};
 
 /// How many groups and keys are named. A store that loses more has nothing worth starting on.
 const NAMES_MAX: usize = 1_000;
@@ -214,10 +214,10 @@ fn add_entries(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{StableValue, Term};
-    use crate::store::memory::MemoryStore;
-    use crate::store::salvage::Salvaged;
-    use crate::store::{Entries, Format, StoreError, StoreFile};
+    use raftlog_model::{StableValue, Term};
+    use raftlog_store::memory::MemoryStore;
+    use raftlog_store::salvage::Salvaged;
+    use raftlog_store::{Entries, Format, StoreError, StoreFile};
 
     /// Has saved the group `a` in term 1, without its keys.
     struct Forgetful(Salvaged);

@@ -9,13 +9,14 @@
 
 use std::ops::ControlFlow;
 
-use crate::model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy};
-use crate::model::{Finding, IndexRange, LogIndex};
+use raftlog_model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy};
+use raftlog_model::{Finding, IndexRange, LogIndex};
+use raftlog_store::Level;
+use raftlog_store::servers::questions::Need;
+use raftlog_store::servers::{Advisor, Membership, Voters};
+use raftlog_vfs::Fs;
+
 use crate::repair::{Repair, Request};
-use crate::store::Level;
-use crate::store::servers::questions::Need;
-use crate::store::servers::{Advisor, Membership, Voters};
-use crate::vfs::Fs;
 
 impl Request<'_> {
     /// Adapts the `general` remedy to the node and its server.

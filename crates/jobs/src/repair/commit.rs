@@ -1,10 +1,11 @@
 //! Raises a commit index of raft-rs that lies before the log.
 
-use crate::model::{GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::{GroupId, IndexRange, LogIndex, LogState};
+use raftlog_store::Format;
+use raftlog_store::salvage::StateOrigin;
+use raftlog_store::servers::libraries::with_raised_commit;
+
 use crate::repair::Job;
-use crate::store::Format;
-use crate::store::salvage::StateOrigin;
-use crate::store::servers::libraries::with_raised_commit;
 
 impl Job<'_> {
     /// The state of `group` with a corrected commit index; `None` if the saved index stays.

@@ -1,15 +1,16 @@
 //! Reads every saved entry once, checks it, counts it in the report, and writes it to the new store.
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::rules::is_start_without_log;
+use raftlog_model::{LogIndex, Term};
+use raftlog_store::StoreError;
+use raftlog_store::open::{SinkOptions, create_sink};
+use raftlog_store::snapshots::Proven;
+use raftlog_store::target::Sealed;
+
 use crate::copy::BatchWriter;
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{LogIndex, Term};
 use crate::repair::rule_check::{RuleCheck, state_with_snapshot};
 use crate::repair::{Error, HOLES_MAX, Job, Repair, zeros};
-use crate::rules::is_start_without_log;
-use crate::store::StoreError;
-use crate::store::open::{SinkOptions, create_sink};
-use crate::store::snapshots::Proven;
-use crate::store::target::Sealed;
 
 /// The entries that have a zeroed sector.
 #[derive(Default)]

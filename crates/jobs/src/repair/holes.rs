@@ -2,10 +2,11 @@
 //! the last entry is fatal: a leader sends only the entries after the end of a log, so it never
 //! fills such a hole. In raft-engine no hole is fatal, because a single region can be replaced.
 
-use crate::model::{GroupId, LogIndex};
+use raftlog_model::{GroupId, LogIndex};
+use raftlog_store::Format;
+use raftlog_store::snapshots::Proven;
+
 use crate::repair::{Job, Repair};
-use crate::store::Format;
-use crate::store::snapshots::Proven;
 
 impl Job<'_> {
     /// The last index that a snapshot of the group covers, or `None` if there is no snapshot. A

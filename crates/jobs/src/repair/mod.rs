@@ -68,17 +68,18 @@ mod zeros;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::{Observer, Stopped};
+use raftlog_model::{Code, Finding, GroupId};
+use raftlog_store::salvage::{Salvage, StateOrigin};
+use raftlog_store::servers::Voters;
+use raftlog_store::snapshots::Proven;
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Level, RedbSchema, Snapshots, StoreError};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::copy::Rejection;
-use crate::event::{Observer, Stopped};
-use crate::model::{Code, Finding, GroupId};
 use crate::node::check_snapshots;
 use crate::repair::outcome::state_word;
-use crate::store::salvage::{Salvage, StateOrigin};
-use crate::store::servers::Voters;
-use crate::store::snapshots::Proven;
-use crate::store::target::Target;
-use crate::store::{Format, Level, RedbSchema, Snapshots, StoreError};
-use crate::vfs::{Clock, Fs};
 
 pub use account::{Account, LostKey};
 pub(crate) use bases::Opening;

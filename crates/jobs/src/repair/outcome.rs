@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use raftlog_model::{Entry, Finding, GroupId, IndexRange, LogIndex, Place};
+use raftlog_store::RedbSchema;
+use raftlog_store::salvage::{Salvaged, StateOrigin};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{Entry, Finding, GroupId, IndexRange, LogIndex, Place};
 use crate::node::is_placeholder;
 use crate::repair::HOLES_MAX;
-use crate::store::RedbSchema;
-use crate::store::salvage::{Salvaged, StateOrigin};
 
 /// The `result` field in the JSON output of `repair`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]

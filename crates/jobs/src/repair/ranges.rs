@@ -1,6 +1,6 @@
 //! Sets of indexes.
 
-use crate::model::{IndexRange, LogIndex};
+use raftlog_model::{IndexRange, LogIndex};
 
 /// Ascending ranges that neither overlap nor touch.
 #[derive(Clone, Debug, Default)]

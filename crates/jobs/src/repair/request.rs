@@ -10,22 +10,23 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Finding, Findings, IndexRange};
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Advice, Remedy};
+use raftlog_model::{Finding, Findings, IndexRange};
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::salvage::Salvage;
+use raftlog_store::servers::questions::Need;
+use raftlog_store::servers::{Advisor, Voters};
+use raftlog_store::target::Target;
+use raftlog_store::{DamagedStore, Format, Level, Recognised, RedbSchema, Snapshots};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::node::check_snapshots;
 use crate::repair::bases::Coverage;
 use crate::repair::revised::Revised;
 use crate::repair::source::is_state_to_move_away;
 use crate::repair::{Account, Bases, Error, Job, Repair, Seen, run_and_examine};
-use crate::store::redb::described::LogLayout;
-use crate::store::salvage::Salvage;
-use crate::store::servers::questions::Need;
-use crate::store::servers::{Advisor, Voters};
-use crate::store::target::Target;
-use crate::store::{DamagedStore, Format, Level, Recognised, RedbSchema, Snapshots};
-use crate::vfs::{Clock, Fs};
 
 /// A repair as an operator asks for it.
 #[derive(Clone, Copy)]

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::model::{Durability, EntryFields, Finding, GroupId, LogState, Place};
-use crate::store::salvage::{DatabaseAheadOfLog, Salvage, Salvaged};
-use crate::store::target::{LogSink, Sealed, Target};
-use crate::store::{Entries, Format, RedbOrigin, StoreError, StoreFile};
-use crate::vfs::Fs;
+use raftlog_model::{Durability, EntryFields, Finding, GroupId, LogState, Place};
+use raftlog_store::salvage::{DatabaseAheadOfLog, Salvage, Salvaged};
+use raftlog_store::target::{LogSink, Sealed, Target};
+use raftlog_store::{Entries, Format, RedbOrigin, StoreError, StoreFile};
+use raftlog_vfs::Fs;
 
 /// Each field after `groups` is what the [`Salvage`] method of the same name returns.
 pub(super) struct Revised<'s> {

@@ -1,17 +1,18 @@
 //! Checks the entries that `repair` saves against the rules of Raft, as `verify` does. This finds
 //! losses that no checksum reveals, such as an intact file that lacks the end of the log.
 
-use crate::model::{Code, Entry, Finding, Findings, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_model::rules::{Checker, PurgeMark, Surroundings};
+use raftlog_model::{Code, Entry, Finding, Findings, GroupId, IndexRange, LogIndex, LogState};
+use raftlog_store::Format;
+use raftlog_store::open::{SinkOptions, memberships, profile, purge_mark, terms_may_fall};
+use raftlog_store::redb::described::own_records::cannot_read_vote;
+use raftlog_store::redb::places_of_vote;
+use raftlog_store::salvage::{Salvaged, StateOrigin};
+use raftlog_store::snapshots::Proven;
+
 use crate::repair::outcome::state_word;
 use crate::repair::ranges::between;
 use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair};
-use crate::rules::{Checker, PurgeMark, Surroundings};
-use crate::store::Format;
-use crate::store::open::{SinkOptions, memberships, profile, purge_mark, terms_may_fall};
-use crate::store::redb::described::own_records::cannot_read_vote;
-use crate::store::redb::places_of_vote;
-use crate::store::salvage::{Salvaged, StateOrigin};
-use crate::store::snapshots::Proven;
 
 /// The saved state of a group. Snapshots next to the source belong to the unnamed group, which is
 /// the only group of a single-log store. For that group, the newest snapshot is added to the state.

@@ -9,16 +9,17 @@
 
 use std::path::Path;
 
-use crate::event::Observer;
-use crate::model::remedy::Remedy;
-use crate::model::{Code, EntryHead, Finding, GroupId, IndexRange, LogIndex, Severity};
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::Remedy;
+use raftlog_model::{Code, EntryHead, Finding, GroupId, IndexRange, LogIndex, Severity};
+use raftlog_store::snapshots::Proven;
+use raftlog_store::{
+    Format, HeadPiece, Level, OpenOptions, OpenStore, Store, StoreError, unwatched,
+};
+
 use crate::node::{HeadVisitor, NodeState};
 use crate::repair::{
     Account, Error, HOLES_MAX, Job, Repair, Seen, Wholeness, may_misread_near_damage,
-};
-use crate::store::snapshots::Proven;
-use crate::store::{
-    Format, HeadPiece, Level, OpenOptions, OpenStore, Store, StoreError, unwatched,
 };
 
 /// Collects the entries that the new store lacks, and that the usual reader finds in the source.

@@ -5,18 +5,19 @@
 
 use std::path::Path;
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{ByteOrder, GroupId, LogState, SharedBytes, StableValue, Term};
+use raftlog_store::Format;
+use raftlog_store::open::detect::stable_file;
+use raftlog_store::open::{SinkOptions, create_sink};
+use raftlog_store::salvage::StateOrigin;
+use raftlog_store::servers::is_hashicorp_log;
+use raftlog_store::snapshots::Proven;
+use raftlog_store::target::Target;
+
 use crate::copy::BatchWriter;
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{ByteOrder, GroupId, LogState, SharedBytes, StableValue, Term};
 use crate::repair::outcome::state_word;
 use crate::repair::{Error, Job, Repair};
-use crate::store::Format;
-use crate::store::open::detect::stable_file;
-use crate::store::open::{SinkOptions, create_sink};
-use crate::store::salvage::StateOrigin;
-use crate::store::servers::is_hashicorp_log;
-use crate::store::snapshots::Proven;
-use crate::store::target::Target;
 
 const KEY: &[u8] = b"CurrentTerm";
 /// No cluster has had so many elections. Such a term is damage, and must remain an error.

@@ -8,14 +8,15 @@
 //! - The dropped entries may have removed other voters.
 //! - The application's commit record cannot be written, as with the schema `layout`.
 
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{Entry, GroupId, IndexRange, LogIndex};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Entry, GroupId, IndexRange, LogIndex};
+use raftlog_store::embedded::state_after_truncation;
+use raftlog_store::salvage::Salvage;
+use raftlog_store::snapshots::Proven;
+use raftlog_store::{Entries, StoreError};
+
 use crate::repair::revised::{Revised, RevisedGroup};
 use crate::repair::{Error, Job};
-use crate::store::embedded::state_after_truncation;
-use crate::store::salvage::Salvage;
-use crate::store::snapshots::Proven;
-use crate::store::{Entries, StoreError};
 
 /// The saved entries of a group, up to the first hole that no snapshot covers.
 #[derive(Default)]

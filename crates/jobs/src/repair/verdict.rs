@@ -17,14 +17,15 @@
 //! A node with a redb log or a FastLog must also rejoin if its Raft library or its state machine
 //! may not survive the remedy of rule 3 or 4.
 
-use crate::model::GroupId;
-use crate::model::remedy::{Advice, Rejoin, Remedy};
+use raftlog_model::GroupId;
+use raftlog_model::remedy::{Advice, Rejoin, Remedy};
+use raftlog_store::Format;
+use raftlog_store::servers::Voters;
+use raftlog_store::servers::libraries::leader_resends_entries;
+use raftlog_store::servers::questions::Need;
+use raftlog_vfs::Fs;
+
 use crate::repair::{Account, Error, Repair, Request, Wholeness};
-use crate::store::Format;
-use crate::store::servers::Voters;
-use crate::store::servers::libraries::leader_resends_entries;
-use crate::store::servers::questions::Need;
-use crate::vfs::Fs;
 
 impl Request<'_> {
     /// What the node needs besides the new log, and the general remedy for it.

@@ -6,11 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{EntryKind, GroupId};
+use raftlog_model::{EntryKind, GroupId};
+use raftlog_store::servers::Voters;
+use raftlog_store::snapshots::Proven;
+
 use crate::node::{CHANGES_MAX, Cluster, Membership, MembershipReader, NodeState};
 use crate::repair::{Account, Error, Job, Repair, rule_check};
-use crate::store::servers::Voters;
-use crate::store::snapshots::Proven;
 
 impl Job<'_> {
     /// The voters of all groups together. `node` is the source as the usual reader sees it, if that

@@ -3,14 +3,15 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{IndexRange, StateFields, Term};
+use raftlog_store::redb::described::SCHEMA_NAME;
+use raftlog_store::target::Sealed;
+use raftlog_store::{Level, OpenOptions, OpenStore, RedbSchema, StoreError, unwatched};
+
 use crate::copy::{Rejection, compare_entries};
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{IndexRange, StateFields, Term};
 use crate::node::NodeState;
 use crate::repair::{Job, Repair};
-use crate::store::redb::described::SCHEMA_NAME;
-use crate::store::target::Sealed;
-use crate::store::{Level, OpenOptions, OpenStore, RedbSchema, StoreError, unwatched};
 
 impl Job<'_> {
     /// Compares the written store with what was read from the source.

@@ -1,9 +1,9 @@
 //! Finds the places where a disk may have replaced a sector with zeros, and no checksum proves it.
 
-use crate::model::{Code, Finding, IoError, Place};
-use crate::store::salvage::{SECTOR_BYTES, Salvage};
-use crate::store::{Format, Located};
-use crate::vfs::{Fs, OpenMode, read_exact_at};
+use raftlog_model::{Code, Finding, IoError, Place};
+use raftlog_store::salvage::{SECTOR_BYTES, Salvage};
+use raftlog_store::{Format, Located};
+use raftlog_vfs::{Fs, OpenMode, read_exact_at};
 
 /// Intact data may have so many zeros of its own on each side of a zeroed sector. A longer run of
 /// zeros that an application has stored almost never ends that close to two sector boundaries.

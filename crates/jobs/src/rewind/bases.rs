@@ -8,14 +8,15 @@
 
 use std::cmp::Reverse;
 
-use crate::event::Observer;
-use crate::model::LogIndex;
+use raftlog_model::LogIndex;
+use raftlog_model::event::Observer;
+use raftlog_store::StoreError;
+use raftlog_store::servers::keys::Scratch;
+use raftlog_vfs::Clock;
+
 use crate::rewind::chain::Chain;
 use crate::rewind::input::Input;
 use crate::rewind::{Error, Purpose, Request, history, proof};
-use crate::store::StoreError;
-use crate::store::servers::keys::Scratch;
-use crate::vfs::Clock;
 
 /// Joins the logs, tries to prove the states of the bases, and refuses a base of another history.
 pub(super) fn join<'s>(

@@ -1,9 +1,9 @@
 //! Finds the writes that came after the end of the node's log. The new directory never has them.
 
+use raftlog_model::{IndexRange, LogIndex};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::after;
 use crate::rewind::input::Input;

@@ -12,15 +12,16 @@
 use std::cmp::Reverse;
 use std::{mem, ptr};
 
-use crate::event::Observer;
-use crate::model::{Entry, IndexRange, LogIndex};
+use raftlog_model::event::Observer;
+use raftlog_model::{Entry, IndexRange, LogIndex};
+use raftlog_store::StoreError;
+use raftlog_store::salvage::indexes_not_kept;
+
 use crate::node::{Log, Membership};
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::{next, previous};
 use crate::rewind::input::{Input, State};
 use crate::rewind::{Error, history, state_checks};
-use crate::store::StoreError;
-use crate::store::salvage::indexes_not_kept;
 
 /// Consecutive entries, and the input that they come from.
 #[derive(Clone, Copy)]

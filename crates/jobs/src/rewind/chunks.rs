@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::Observer;
-use crate::model::{IndexRange, LogIndex};
+use raftlog_model::event::Observer;
+use raftlog_model::{IndexRange, LogIndex};
+use raftlog_store::Owner;
+
 use crate::rewind::Error;
 use crate::rewind::chain::Chain;
 use crate::rewind::input::read_each;
-use crate::store::Owner;
 
 /// A request is decoded up to this size, which takes several times as much memory.
 pub(super) const JOINED_BYTES_MAX: usize = 4 << 20;

@@ -9,24 +9,25 @@ use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{
+    Code, Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Severity, Suffrage,
+};
+use raftlog_store::open::create_sink;
+use raftlog_store::servers::questions::PeersJson;
+use raftlog_store::servers::undo::NewNode;
+use raftlog_store::target::Target;
+use raftlog_store::{Level, OpenOptions, OpenStore, SinkOptions, unwatched};
+use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
+
 use crate::compare::recover::Peers;
 use crate::copy::BatchWriter;
 use crate::decode::{CONFIGURATION_CODE, lone_configuration};
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{
-    Code, Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Severity, Suffrage,
-};
 use crate::node::{EntryVisitor, Evidence, NodeState, Reader, changed_values};
 use crate::rewind::files::{copy_tree, create_dirs, walk, write_file};
 use crate::rewind::indexes::next;
 use crate::rewind::input::{Files, Kind};
 use crate::rewind::{Error, Plan, Refusal, own_layout, saved};
-use crate::store::open::create_sink;
-use crate::store::servers::questions::PeersJson;
-use crate::store::servers::undo::NewNode;
-use crate::store::target::Target;
-use crate::store::{Level, OpenOptions, OpenStore, SinkOptions, unwatched};
-use crate::vfs::{Clock, FileKind, Fs, parent_of};
 
 /// What a new directory gets besides its state and its entries.
 pub(super) enum Directory {

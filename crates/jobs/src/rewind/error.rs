@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
-use crate::event::Stopped;
+use raftlog_model::event::Stopped;
+use raftlog_model::remedy::ProcedureStep;
+use raftlog_model::{EntryKind, IndexRange, IoError, LogIndex};
+use raftlog_store::servers::{listed, names};
+use raftlog_store::{OpenError, StoreError};
+
 use crate::inspect::UtcTime;
-use crate::model::remedy::ProcedureStep;
-use crate::model::{EntryKind, IndexRange, IoError, LogIndex};
-use crate::store::servers::{listed, names};
-use crate::store::{OpenError, StoreError};
 use crate::{backup, live};
 
 /// Why nothing was written.

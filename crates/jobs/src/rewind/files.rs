@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::IoError;
+use raftlog_model::bytes::{first_nonzero, set_len};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_store::target::sync_attributes;
+use raftlog_vfs::{FileKind, Fs, Metadata, OpenMode, Owner, read_exact_at};
+
 use crate::archive::BLOCK_BYTES;
-use crate::event::{Meter, Observer, Phase};
-use crate::model::IoError;
-use crate::model::bytes::{first_nonzero, set_len};
 use crate::rewind::{Error, Plan};
-use crate::store::target::sync_attributes;
-use crate::vfs::{FileKind, Fs, Metadata, OpenMode, Owner, read_exact_at};
 
 const NAMES_MAX: usize = 10_000;
 

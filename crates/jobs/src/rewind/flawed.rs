@@ -4,12 +4,13 @@
 //! such an entry, or if a finding suggests that it has changed. The chain treats a broken entry as
 //! a hole. It keeps a doubtful entry, but `states` prefers a state that does not need it.
 
-use crate::event::Observer;
-use crate::model::{Code, Entry, Finding, IndexRange, LogIndex, Severity};
+use raftlog_model::event::Observer;
+use raftlog_model::{Code, Entry, Finding, IndexRange, LogIndex, Severity};
+use raftlog_store::salvage::{SECTOR_BYTES, add_run};
+use raftlog_store::servers::Soundness;
+
 use crate::rewind::Error;
 use crate::rewind::input::{Input, read_each};
-use crate::store::salvage::{SECTOR_BYTES, add_run};
-use crate::store::servers::Soundness;
 
 /// If a log has more runs of flawed entries, the oldest runs count as one, with the entries between
 /// them.

@@ -13,16 +13,18 @@
 //!
 //! `state_checks` and `proof` judge the states of a base.
 
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Entry, EntryKind, IndexRange, LogIndex};
+use raftlog_store::salvage::add_run;
+use raftlog_store::servers::Soundness;
+
 use crate::rewind::chain::{Chain, Link};
 use crate::rewind::flawed::{Stored, is_damaged_copy};
 use crate::rewind::indexes::{next, previous};
 use crate::rewind::input::Input;
-pub(crate) use crate::rewind::state_checks::entries_before_state;
 use crate::rewind::{Error, Refusal};
-use crate::store::salvage::add_run;
-use crate::store::servers::Soundness;
+
+pub(crate) use crate::rewind::state_checks::entries_before_state;
 
 /// At most this many runs of damaged entries are replaced from one base.
 const INTACT_RUNS_MAX: usize = 1_000;

@@ -1,7 +1,7 @@
 //! Saturating steps between indexes. No log reaches the largest number, and index 0
 //! stands for "before every entry".
 
-use crate::model::{IndexRange, LogIndex};
+use raftlog_model::{IndexRange, LogIndex};
 
 pub(crate) fn next(index: LogIndex) -> LogIndex {
     index.next().unwrap_or(index)

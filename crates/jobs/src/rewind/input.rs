@@ -11,21 +11,23 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::change::group_sharing;
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{
     Code, Entry, Finding, GroupId, IndexRange, LogIndex, Server, SnapshotNote, Term,
 };
+use raftlog_store::etcd_wal::SavedStore;
+use raftlog_store::salvage::Salvage;
+use raftlog_store::servers::keys::{Scratch, StateFile};
+use raftlog_store::servers::{EntryCheck, SavedForm};
+use raftlog_store::snapshots::STATE;
+use raftlog_store::{Level, OpenOptions, OpenStore, Owner, Reach, StoreError};
+use raftlog_vfs as vfs;
+use raftlog_vfs::{FileKind, Fs, Held, parent_of};
+
+use crate::change::group_sharing;
 use crate::node::{Log, NodeState, StateEnd, Terms};
 use crate::rewind::flawed::Flawed;
 use crate::rewind::{Error, saved};
-use crate::store::etcd_wal::SavedStore;
-use crate::store::salvage::Salvage;
-use crate::store::servers::keys::{Scratch, StateFile};
-use crate::store::servers::{EntryCheck, SavedForm};
-use crate::store::snapshots::STATE;
-use crate::store::{Level, OpenOptions, OpenStore, Owner, Reach, StoreError};
-use crate::vfs::{self, FileKind, Fs, Held, parent_of};
 
 /// A state from which a server can start.
 #[derive(Default)]

@@ -102,19 +102,21 @@ mod warnings;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::LogIndex;
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_store::servers::keys::Scratch;
+use raftlog_store::target::{PartialTarget, Target};
+use raftlog_store::{Level, OpenOptions};
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Clock, Fs};
+
 use crate::change::{self, Fingerprint, Installation, Node};
-use crate::event::Observer;
 use crate::inspect::UtcTime;
-use crate::model::LogIndex;
-use crate::model::change::Losses;
-use crate::rehearsal::REHEARSED;
+use crate::live;
+use crate::rehearsal::{self, REHEARSED};
+use crate::rewind::outcome::Installing;
 use crate::source::NamedSource;
-use crate::store::servers::keys::Scratch;
-use crate::store::target::{PartialTarget, Target};
-use crate::store::{Level, OpenOptions};
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Clock, Fs};
-use crate::{live, rehearsal};
 use directory::Directory;
 use input::{Input, Opening};
 use plan::Plan;
@@ -304,7 +306,7 @@ impl Request {
         if rewound.replaces_node && !own.is_backup && !self.is_in_place {
             let fingerprint =
                 self.fingerprint(fs, top, partial.path(), rewound.losses(), observer)?;
-            apply = Some(Installation::of(&out).command(top, fingerprint));
+            apply = Some(Installing { result: out.clone(), node: top.to_owned(), fingerprint });
         }
         procedures::add_steps(&plan, &mut rewound, &out, apply);
         rewound.missing_owner = files::hand_over(&plan, fs.as_ref(), partial.path())?;

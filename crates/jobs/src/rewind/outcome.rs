@@ -2,23 +2,23 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::ProcedureStep;
+use raftlog_model::{Code, EntryKind, Finding, Findings, IndexRange, LogIndex, Severity, Term};
+use raftlog_store::servers::decoders::Headline;
+use raftlog_vfs::Owner;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::change::Installation;
+use crate::change::{Fingerprint, Installation};
 use crate::decode::Joiner;
-use crate::event::Observer;
 use crate::inspect::UtcTime;
-use crate::model::change::Losses;
-use crate::model::remedy::ProcedureStep;
-use crate::model::{Code, EntryKind, Finding, Findings, IndexRange, LogIndex, Severity, Term};
 use crate::node::{Log, Membership, StateEnd, Terms};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
 use crate::rewind::input::read_each;
 use crate::rewind::{BeyondLog, Error, Plan, Purpose, Warning, procedures, warnings};
-use crate::store::servers::decoders::Headline;
-use crate::vfs::Owner;
 
 /// At most this many of the entries that are left out are listed.
 const LISTED_MAX: usize = 1_000;
@@ -74,10 +74,10 @@ pub struct Rewound {
     /// The owner of the node's files, if this process may not give the new directory that owner.
     #[serde(skip)]
     pub missing_owner: Option<Owner>,
-    /// The position among `steps` of the `raftlog apply` command. The caller adds its own flags.
+    /// The position among `steps` of the step that installs the result, and what its command needs.
     #[serde(skip)]
     #[doc(hidden)]
-    pub apply_step: Option<usize>,
+    pub installing: Option<(usize, Installing)>,
     /// The position among `steps` from which the steps are alternatives to the earlier steps.
     #[serde(skip)]
     #[doc(hidden)]
@@ -191,7 +191,7 @@ impl Rewound {
             findings: damage_findings(plan),
             steps: Vec::new(),
             missing_owner: None,
-            apply_step: None,
+            installing: None,
             first_alternative: None,
             copy_back: procedures::copy_back(plan),
             conditions: Vec::new(),
@@ -291,3 +291,12 @@ fn hidden_losses(plan: &Plan<'_>) -> Losses {
 #[doc(hidden)]
 #[non_exhaustive]
 pub struct SecondCluster;
+
+/// What `apply` needs to install a result that has been written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Installing {
+    pub result: PathBuf,
+    pub node: PathBuf,
+    pub fingerprint: Fingerprint,
+}

@@ -2,16 +2,17 @@
 
 use std::path::Path;
 
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{IndexRange, IoError, LogIndex};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{IndexRange, IoError, LogIndex};
+use raftlog_store::StoreError;
+use raftlog_store::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Undo, Unfit};
+use raftlog_vfs::{Fs, parent_of};
+
 use crate::rewind::chain::Chain;
 use crate::rewind::files::{copy_file, create_dirs, write_file};
 use crate::rewind::indexes::{after, next};
 use crate::rewind::input::{Files, Kind, State};
 use crate::rewind::{Error, Plan, Refusal};
-use crate::store::StoreError;
-use crate::store::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Undo, Unfit};
-use crate::vfs::{Fs, parent_of};
 
 /// Passes the state and the membership changes after it to the server's own code, which lays out
 /// the new node.

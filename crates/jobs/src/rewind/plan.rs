@@ -9,8 +9,12 @@
 //!
 //! `role` decides whether the result replaces the node.
 
-use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, LogState, Term};
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex, LogState, Term};
+use raftlog_store::servers::keys::StateFile;
+use raftlog_store::servers::undo::{Deletion, Undo};
+use raftlog_store::{Owner, StoreError};
+
 use crate::node::{StateEnd, Terms};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
@@ -18,9 +22,6 @@ use crate::rewind::input::{Input, State};
 use crate::rewind::{
     Cut, Error, Purpose, Refusal, Request, chunks, own_layout, procedures, replay, skip, until,
 };
-use crate::store::servers::keys::StateFile;
-use crate::store::servers::undo::{Deletion, Undo};
-use crate::store::{Owner, StoreError};
 
 /// What is written.
 pub(super) struct Plan<'p> {

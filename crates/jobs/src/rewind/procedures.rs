@@ -2,18 +2,25 @@
 
 use std::path::Path;
 
-use crate::model::LogIndex;
-use crate::model::remedy::{Loss, Procedure, ProcedureStep, Word};
+use raftlog_model::remedy::{Loss, Procedure, ProcedureStep, Word};
+use raftlog_model::{LogIndex, Verb};
+use raftlog_store::servers::undo::Deletion;
+
 use crate::rewind::input::Input;
+use crate::rewind::outcome::Installing;
 use crate::rewind::{Plan, Rewound};
-use crate::store::quoted_path;
-use crate::store::servers::undo::Deletion;
 
 /// Up to this many namespaces get a step each. If there are more, one step restores them all.
 const SEPARATE_STEPS_MAX: usize = 5;
 
-/// Sets the steps for the new directory `out`. `apply` is the command that installs it in the node.
-pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, apply: Option<String>) {
+/// Sets the steps for the new directory `out`. The step that installs it in the node gets its command from
+/// [`Rewound::installing`].
+pub(super) fn add_steps(
+    plan: &Plan<'_>,
+    rewound: &mut Rewound,
+    out: &Path,
+    apply: Option<Installing>,
+) {
     let mut steps = Procedure::new("rewind", Loss::LaterWrites);
     let last = plan.last;
     if rewound.needs_stop {
@@ -52,12 +59,12 @@ pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, appl
             steps = steps.step(warning, []);
         }
     }
-    rewound.apply_step = apply.is_some().then_some(steps.steps.len());
-    let steps = steps.step(&install, Vec::from_iter(apply.map(Word::Shell)));
+    rewound.installing = apply.map(|installing| (steps.steps.len(), installing));
+    let steps = steps.say(&install);
     rewound.steps = match plan.skipped {
         Some(_) => steps.step(
             "check that no node was forgotten, then start them all",
-            [Word::shell("raftlog compare NODE...")],
+            [Word::Raftlog(Verb::Compare), Word::Blank("NODE...")],
         ),
         None => steps.step(&start_as_usual(plan), []),
     }
@@ -111,7 +118,7 @@ fn steps_for_copy(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path) -> Vec<Pro
     if exports_keys(plan) {
         let undone = plan.deletions.iter().filter(|deletion| deletion.begins > plan.last);
         // The copy may have been started by the time of the export.
-        steps = restore_keys(steps, &format!("{} --live", quoted_path(out)), undone);
+        steps = restore_keys(steps, &[Word::path(out), Word::Switch("live")], undone);
         // The last of these steps overwrites a key.
         rewound.first_alternative = steps.steps.len().checked_sub(1);
         steps = steps.step("you need to start the copy only for the following steps", []);
@@ -132,13 +139,17 @@ pub(super) fn from_history(
     deletions: &[Deletion],
 ) -> Vec<ProcedureStep> {
     let mut steps = Procedure::new("rewind", Loss::Nothing);
-    let name = quoted_path(&node.name);
     if !node.is_backup {
         let save = "the next compaction discards that history, under Kubernetes within five \
             minutes: back up the node immediately. If the history is gone when you run the later \
             steps, run them on that backup";
-        let backup = format!("raftlog backup --live {name} ");
-        steps = steps.step(save, [Word::Shell(backup), Word::Unused(node.name.clone(), ".tar.gz")]);
+        let backup = [
+            Word::Raftlog(Verb::Backup),
+            Word::Switch("live"),
+            Word::path(&node.name),
+            Word::Unused(node.name.clone(), ".tar.gz"),
+        ];
+        steps = steps.step(save, backup);
     }
     for Deletion { begins, what, .. } in deletions.iter().filter(|deletion| deletion.begins < cut) {
         steps = steps.step(
@@ -149,21 +160,28 @@ pub(super) fn from_history(
             [],
         );
     }
-    let live = if node.is_backup { "" } else { " --live" };
+    let mut source = vec![Word::path(&node.name)];
+    if !node.is_backup {
+        source.push(Word::Switch("live"));
+    }
+    source.extend([Word::Flag("before"), Word::text(cut)]);
     let undone = deletions.iter().filter(|deletion| deletion.begins >= cut);
-    restore_keys(steps, &format!("{name}{live} --before {cut}"), undone).steps
+    restore_keys(steps, &source, undone).steps
 }
 
-/// Adds the steps that export keys from `source`, which is a quoted path with its flags, and run
-/// the script.
+/// Adds the steps that export keys from `source`, which is a path with its flags, and run the script.
 fn restore_keys<'d>(
     mut steps: Procedure,
-    source: &str,
+    source: &[Word],
     undone: impl Iterator<Item = &'d Deletion>,
 ) -> Procedure {
-    let run = |selection: &str| {
-        let export = format!("raftlog export {source} {selection} --output script");
-        [Word::Shell(format!("{export} > restore.sh && sh restore.sh"))]
+    let run = |selection: &[Word]| {
+        let into_script = [
+            Word::Flag("output"),
+            Word::text("script"),
+            Word::Shell("> restore.sh && sh restore.sh"),
+        ];
+        [&[Word::Raftlog(Verb::Export)], source, selection, &into_script].concat()
     };
     let mut names = Vec::new();
     let mut later_cuts = Vec::new();
@@ -198,15 +216,17 @@ fn restore_keys<'d>(
             if names.len() > 1 { "s" } else { "" },
             names.join(", ")
         );
-        let flags: Vec<String> = names.iter().map(|name| format!("--namespace={name}")).collect();
-        steps = steps.step(&say, run(&flags.join(" ")));
+        let flag = |name: &&str| [Word::Flag("namespace"), Word::Glue, Word::text(name)];
+        let flags = Vec::from_iter(names.iter().flat_map(flag));
+        steps = steps.step(&say, run(&flags));
     }
     let create = "to restore single keys, or all keys with a prefix, set PREFIX, and point the \
         server's own client at the cluster with its environment variables. This overwrites \
         nothing, and lists the keys that it skips";
     let overwrite =
         "to restore a key that was overwritten, set KEY. This destroys its current value";
-    steps
-        .step(create, run(r#"--prefix "${PREFIX:?}""#))
-        .step(overwrite, run(r#"--key "${KEY:?}" --overwrite"#))
+    steps.step(create, run(&[Word::Flag("prefix"), Word::Variable("PREFIX")])).step(
+        overwrite,
+        run(&[Word::Flag("key"), Word::Variable("KEY"), Word::Switch("overwrite")]),
+    )
 }

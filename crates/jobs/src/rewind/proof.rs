@@ -14,15 +14,16 @@
 
 use std::ops::ControlFlow;
 
-use crate::event::{Meter, Observer, Phase};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_store::servers::keys::{Content, Record, Scratch, Span, Value};
+use raftlog_store::{Owner, StoreError};
+
 use crate::rewind::Error;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::after;
 use crate::rewind::input::{Kind, State};
 use crate::rewind::replay::{Origin, Replay, Replayed};
 use crate::rewind::state_checks::{check_last_write, foreign_state};
-use crate::store::servers::keys::{Content, Record, Scratch, Span, Value};
-use crate::store::{Owner, StoreError};
 
 #[derive(PartialEq, Eq)]
 enum Verdict {

@@ -6,18 +6,19 @@
 
 use std::ops::ControlFlow;
 
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::{EntryKind, GroupId, IndexRange, LogIndex};
+use raftlog_store::servers::keys::{
+    Cause, Command, Doubt, KeyReader, Keys, Machine, Past, Scratch, Selection, Start, StateFile,
+    Truth,
+};
+
 use crate::decode::Joiner;
-use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::{EntryKind, GroupId, IndexRange, LogIndex};
 use crate::rewind::Error;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::State;
 use crate::rewind::values::{JOINED_BYTES_MAX, Values};
-use crate::store::servers::keys::{
-    Cause, Command, Doubt, KeyReader, Keys, Machine, Past, Scratch, Selection, Start, StateFile,
-    Truth,
-};
 
 /// Where a replay begins. See [`Start`].
 #[derive(Default)]

@@ -5,16 +5,17 @@ use std::io::{self, BufReader};
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use raftlog_model::IoError;
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_store::StoreError;
+use raftlog_store::servers::keys::{Scratch, Span};
+use raftlog_store::snapshots::{Meta, state_file};
+use raftlog_vfs::{Fs, OpenMode};
+
 use crate::archive::FileReader;
-use crate::event::{Meter, Observer, Phase};
-use crate::model::IoError;
 use crate::rewind::indexes::next;
 use crate::rewind::replay::{Origin, Replay, Replayed};
 use crate::rewind::{Error, Plan, Refusal};
-use crate::store::StoreError;
-use crate::store::servers::keys::{Scratch, Span};
-use crate::store::snapshots::{Meta, state_file};
-use crate::vfs::{Fs, OpenMode};
 
 pub(super) struct ReplayedState {
     file_name: &'static str,

@@ -6,19 +6,20 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::event::Observer;
-use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
-use crate::model::{IndexRange, LogIndex};
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
+use raftlog_model::{IndexRange, LogIndex};
+use raftlog_store::etcd_wal::RESTORE_FILE;
+use raftlog_store::open::recognise;
+use raftlog_store::snapshots::is_hashicorp_format;
+use raftlog_store::{Found, OpenOptions, Recognised};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::repair::{Repair, may_misread_near_damage};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::previous;
 use crate::rewind::input::Input;
 use crate::rewind::{Cut, Request};
-use crate::store::etcd_wal::RESTORE_FILE;
-use crate::store::open::recognise;
-use crate::store::snapshots::is_hashicorp_format;
-use crate::store::{Found, OpenOptions, Recognised};
-use crate::vfs::{Clock, Fs};
 
 /// The rewinds that keep more than a remedy. There is at least one.
 #[derive(Clone, Debug)]

@@ -3,9 +3,10 @@
 //! It replaces the node after a skip, for a member, in a recovery and in a *rebuild*. A rebuild is
 //! a rewind of a damaged sole voter that leaves out no entry by choice.
 
-use crate::model::{Code, LogId};
+use raftlog_model::{Code, LogId};
+use raftlog_store::servers::{Membership, Voters};
+
 use crate::rewind::{Plan, Purpose};
-use crate::store::servers::{Membership, Voters};
 
 impl Plan<'_> {
     pub fn replaces_node(&self) -> bool {

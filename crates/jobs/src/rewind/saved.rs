@@ -5,20 +5,20 @@ use std::path::Path;
 use std::sync::Arc;
 
 use data_encoding::BASE64;
+use raftlog_model::bytes::Crc64;
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Entry, EntryKind, IoError, Suffrage};
+use raftlog_store::StoreError;
+use raftlog_store::servers::keys::{Scratch, StateFile};
+use raftlog_store::snapshots::{META, Meta, STATE, read_meta, state_file};
+use raftlog_vfs::view::{Shown, View, made_up};
+use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile};
 use serde_json::json;
 
 use crate::archive::{self, BLOCK_BYTES, Content, FileReader, Member, Unpacker};
-use crate::event::{Meter, Observer, Phase};
-use crate::model::bytes::Crc64;
-use crate::model::{Entry, EntryKind, IoError, Suffrage};
 use crate::rewind::Error;
 use crate::rewind::files::write_file;
 use crate::rewind::input::Files;
-use crate::store::StoreError;
-use crate::store::servers::keys::{Scratch, StateFile};
-use crate::store::snapshots::{META, Meta, STATE, read_meta, state_file};
-use crate::vfs::view::{Shown, View, made_up};
-use crate::vfs::{FileKind, Fs, OpenMode, VfsFile};
 
 const META_BYTES_MAX: u64 = 4 << 20;
 
@@ -118,7 +118,7 @@ pub(super) fn lacks_last_write(
         return Ok(false);
     };
     let mut is_found = false;
-    with_state(files, &mut crate::event::Unobserved, |_, state| {
+    with_state(files, &mut raftlog_model::event::Unobserved, |_, state| {
         state_file::rows(state, &mut |key, value| {
             is_found |= (key, value) == written;
             Ok(())

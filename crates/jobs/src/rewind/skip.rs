@@ -4,16 +4,17 @@
 //! 2. If the node's state already includes the request, the operator must supply a base.
 //! 3. Every later command must be known to have the same effect without the request.
 
+use raftlog_model::event::Observer;
+use raftlog_model::{EntryKind, LogIndex};
+use raftlog_store::Owner;
+use raftlog_store::servers::undo::{Skipped, Undo};
+
 use crate::decode::Joiner;
-use crate::event::Observer;
-use crate::model::{EntryKind, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
 use crate::rewind::input::{State, read_each};
 use crate::rewind::{Error, Refusal};
-use crate::store::Owner;
-use crate::store::servers::undo::{Skipped, Undo};
 
 /// At most this many of the entries that may depend on the skipped request are reported.
 const NAMED_MAX: usize = 10;

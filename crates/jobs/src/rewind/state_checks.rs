@@ -3,7 +3,8 @@
 
 use std::path::Path;
 
-use crate::model::{Entry, IndexRange, LogIndex};
+use raftlog_model::{Entry, IndexRange, LogIndex};
+
 use crate::rewind::chain::Chain;
 use crate::rewind::history::{AFTER_RESTORE, explain_restore};
 use crate::rewind::indexes::{after, next};

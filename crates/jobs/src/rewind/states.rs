@@ -5,12 +5,13 @@
 
 use std::cmp::Reverse;
 
-use crate::model::{IndexRange, LogIndex};
+use raftlog_model::{IndexRange, LogIndex};
+use raftlog_store::servers::undo::Undo;
+
 use crate::rewind::Refusal;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{next, previous};
 use crate::rewind::input::State;
-use crate::store::servers::undo::Undo;
 
 impl<'s> Chain<'s> {
     /// Chooses a state that ends before the entry `cut`, and from which the server can replay the

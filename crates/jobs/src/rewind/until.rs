@@ -1,8 +1,9 @@
 //! Finds the rewind point for a time.
 
-use crate::event::{Meter, Observer, Phase};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{IndexRange, LogIndex};
+
 use crate::inspect::UtcTime;
-use crate::model::{IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::previous;
 use crate::rewind::plan::refuse_replaced;

@@ -5,13 +5,14 @@ use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 
+use raftlog_model::{Entry, IoError, LogIndex};
+use raftlog_store::StoreError;
+use raftlog_store::servers::decoders::Decoder;
+use raftlog_store::servers::keys::{Record, StateFile, Value};
+use raftlog_vfs::{OpenMode, VfsFile, read_exact_at};
+
 use crate::decode::Joined;
-use crate::model::{Entry, IoError, LogIndex};
 use crate::rewind::chain::Chain;
-use crate::store::StoreError;
-use crate::store::servers::decoders::Decoder;
-use crate::store::servers::keys::{Record, StateFile, Value};
-use crate::vfs::{OpenMode, VfsFile, read_exact_at};
 
 /// The chunks of a request are joined up to this size. By default, no server accepts a twentieth of
 /// it.

@@ -1,9 +1,9 @@
 //! Warns about a result that can be written, but may not be what the operator wants.
 
+use raftlog_model::LogIndex;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::LogIndex;
 use crate::rewind::indexes::next;
 use crate::rewind::{BeyondLog, Plan};
 

@@ -10,6 +10,7 @@
 
 mod places;
 mod procedure;
+pub mod steps;
 pub mod strays;
 
 use std::collections::HashSet;

@@ -4,12 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_store::open::app_files::{app_files_at, usual_fastlog};
+use raftlog_store::open::recognise;
+use raftlog_store::redb::placeholder;
+use raftlog_store::{Format, Found, OpenOptions};
+use raftlog_vfs::Fs;
+
 use crate::runbook::Name;
-use crate::store::open::app_files::{app_files_at, usual_fastlog};
-use crate::store::open::recognise;
-use crate::store::redb::placeholder;
-use crate::store::{Format, Found, OpenOptions};
-use crate::vfs::Fs;
 
 /// The FastLog that has replaced the redb log at `log`, if there is one.
 pub fn fastlog_of(fs: &Arc<dyn Fs>, log: &Path) -> Option<PathBuf> {

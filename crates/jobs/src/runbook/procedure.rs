@@ -5,12 +5,14 @@ mod wal;
 
 use std::path::Path;
 
-use crate::model::TimeForm;
-use crate::store::Format;
-use crate::store::open::app_files::usual_fastlog;
-use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
-use crate::store::releases::{Release, Releases, Trouble};
-use crate::store::servers::services::{ANY_REDB_PROGRAM, DKRON, Program};
+use raftlog_model::TimeForm;
+use raftlog_store::Format;
+use raftlog_store::open::app_files::usual_fastlog;
+use raftlog_store::raft_fastlog::{PRECAUTIONS, RISKS};
+use raftlog_store::releases::{Release, Releases, Trouble};
+use raftlog_store::servers::services::{ANY_REDB_PROGRAM, DKRON, Program};
+
+use crate::migrate::LossName;
 
 /// The name of a procedure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +106,7 @@ pub struct ServerLog {
     /// so it must not contain any.
     pub required_setting: &'static str,
     /// The name of what a conversion of another log to this one loses.
-    pub allowed_loss: Option<&'static str>,
+    pub allowed_loss: Option<LossName>,
     /// The encoding of append times that the server needs in this log. `None` keeps their encoding.
     pub time_form: Option<TimeForm>,
 }
@@ -127,7 +129,7 @@ impl ServerLog {
             ending: "raft-wal",
             path,
             required_setting: needs,
-            allowed_loss: Some("hole"),
+            allowed_loss: Some(LossName::Hole),
             time_form: KEEP_FORM,
         }
     }
@@ -252,7 +254,7 @@ const DKRON_FASTLOG_LOG: ServerLog = ServerLog {
     ending: "fastlog",
     path: "raft/raft.db",
     required_setting: "the --fast option",
-    allowed_loss: Some("appended-at"),
+    allowed_loss: Some(LossName::AppendedAt),
     time_form: KEEP_FORM,
 };
 

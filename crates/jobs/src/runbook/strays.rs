@@ -14,19 +14,19 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
-
-use crate::model::remedy::Advice;
-use crate::model::{
+use raftlog_model::remedy::Advice;
+use raftlog_model::{
     AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex, LogState,
 };
+use raftlog_store::open::Found;
+use raftlog_store::open::app_files::is_ahead;
+use raftlog_store::redb::placeholder;
+use raftlog_store::relation::{Fate, Match, Pair, Relation, Side, Walk};
+use raftlog_store::target::CHANGES_FOLDER;
+use raftlog_store::{Entries, OpenError, OpenStore, Snapshot, StoreError};
+use raftlog_vfs::{FileKind, Fs, Holder, LockState, Writers};
+
 use crate::runbook::Name;
-use crate::store::open::Found;
-use crate::store::open::app_files::is_ahead;
-use crate::store::redb::placeholder;
-use crate::store::relation::{Fate, Match, Pair, Relation, Side, Walk};
-use crate::store::target::CHANGES_FOLDER;
-use crate::store::{Entries, OpenError, OpenStore, Snapshot, StoreError};
-use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
 #[doc(hidden)]
 pub use elsewhere::later_fastlog;

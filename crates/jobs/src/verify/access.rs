@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::model::change::Action;
-use crate::model::remedy::{Advice, Loss, Procedure};
-use crate::model::{Code, Finding, Severity};
-use crate::store::node_files::NodeFiles;
-use crate::store::{Input, Recognised, has_own_name, place_of};
-use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
+use raftlog_model::change::Action;
+use raftlog_model::remedy::{Advice, Loss, Procedure};
+use raftlog_model::{Code, Finding, Severity};
+use raftlog_store::node_files::NodeFiles;
+use raftlog_store::{Input, Recognised, has_own_name, place_of};
+use raftlog_vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 /// At most this many names are examined in a folder of snapshots.
 const NAMES_MAX: usize = 1_000;

@@ -34,14 +34,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::{Observer, Stopped};
+use raftlog_model::{Findings, GroupId};
+use raftlog_store::{Input, Level, Snapshots, StoreError};
+use raftlog_vfs::Fs;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::event::{Observer, Stopped};
-use crate::model::{Findings, GroupId};
 use crate::node::{self, Log, NodeState, describe_group};
-use crate::store::{Input, Level, Snapshots, StoreError};
-use crate::vfs::Fs;
 
 pub use report::{Problem, Report, Sizes};
 pub use request::Request;
@@ -136,7 +136,7 @@ pub(crate) fn verify_state_file(
     level: Level,
     observer: &mut dyn Observer,
 ) -> Result<Option<Outcome>, Error> {
-    let file = crate::store::servers::all().find_map(|server| server.files.state_file);
+    let file = raftlog_store::servers::all().find_map(|server| server.files.state_file);
     let (state, format) = match Snapshots::of_state_file(fs, path)? {
         Some(state) => (state, file.map(|file| file.format).unwrap_or_default()),
         None => match Snapshots::of_folder(fs, path)? {

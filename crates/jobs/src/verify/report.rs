@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use raftlog_model::{Findings, GroupId};
+use raftlog_store::{Found, OpenError, Recognised, Space, StoreError};
+
 use crate::backup::{self, Checked, Provenance};
 use crate::compact::Saving;
 use crate::live;
-use crate::model::{Findings, GroupId};
 use crate::node::NodeState;
-use crate::store::{Found, OpenError, Recognised, Space, StoreError};
 use crate::verify::{Answer, Start, Verdict};
 
 /// The result of [`Request::run`](super::Request::run).
@@ -37,10 +38,10 @@ pub struct Report {
     pub is_uncovered: bool,
     /// The first index of each log of an application whose earlier entries may be compacted or lost.
     #[doc(hidden)]
-    pub unexplained_starts: Vec<crate::model::LogIndex>,
+    pub unexplained_starts: Vec<raftlog_model::LogIndex>,
     /// The level with which a FastLog opens.
     #[doc(hidden)]
-    pub durability: Option<crate::model::Durability>,
+    pub durability: Option<raftlog_model::Durability>,
     /// Whether the log is read with a layout that is a guess, does not fit, or lacks the vote.
     #[doc(hidden)]
     pub has_unconfirmed_layout: bool,

@@ -4,17 +4,18 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::GroupId;
+use raftlog_model::event::Observer;
+use raftlog_store::{Found, Level, OpenOptions, target};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::backup::{self, Spooled};
 use crate::deleted_files::stores_in_use;
-use crate::event::Observer;
 use crate::live;
-use crate::model::GroupId;
 use crate::node::has_no_state;
 use crate::source::NamedSource;
-use crate::store::{Found, Level, OpenOptions, target};
 use crate::verify::check::{Check, holds_directory};
 use crate::verify::{Answer, Problem, Report};
-use crate::vfs::{Clock, Fs};
 
 /// A check as an operator asks for it.
 #[derive(Clone, Debug)]

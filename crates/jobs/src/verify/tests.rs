@@ -5,13 +5,14 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::LazyLock;
 
-use super::*;
-use crate::event::{Event, Unobserved};
-use crate::model::{
+use raftlog_model::event::{Event, Unobserved};
+use raftlog_model::{
     Code, EntryKind, FaultKind, Finding, LogIndex, LogState, Severity, SharedBytes,
 };
-use crate::store::memory::{EVERYTHING, MemoryStore, entry, located, place};
-use crate::store::{Format, Input, Level, Profile, Recognised};
+use raftlog_store::memory::{EVERYTHING, MemoryStore, entry, located, place};
+use raftlog_store::{Format, Input, Level, Profile, Recognised};
+
+use super::*;
 
 fn description() -> Recognised {
     Recognised::of(Path::new("dir/store"), Format::FastLog)

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use raftlog_model::Verb;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 
 /// The name of the remedy for a redb file that no placeholder has replaced yet.
@@ -11,12 +12,14 @@ pub const RETIRE_REDB_FILE: &str = "retire-redb-file";
 /// the state machine or the vote must get a file of its own.
 pub(super) fn retire_redb_file(old_log: &Path, needs_file: bool) -> Remedy {
     let mut command = vec![
-        Word::shell("raftlog migrate "),
+        Word::Raftlog(Verb::Migrate),
         Word::Node(old_log.to_owned()),
-        Word::shell(" --to fastlog --in-place"),
+        Word::Flag("to"),
+        Word::text("fastlog"),
+        Word::Switch("in-place"),
     ];
     if needs_file {
-        command.push(Word::shell(" --other-tables-to "));
+        command.push(Word::Flag("other-tables-to"));
         command.push(Word::Unused(old_log.with_file_name("state.redb"), ""));
     }
     let procedure = Procedure::new(RETIRE_REDB_FILE, Loss::Nothing);

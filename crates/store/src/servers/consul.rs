@@ -122,10 +122,11 @@ static FACTS: Facts = Facts {
         state_viewer: Some("consul snapshot inspect -kvdetails state.bin"),
         saved: Some(Saved {
             form: SavedForm::Plain,
-            restore: |file, _| format!("consul snapshot restore {file}"),
+            restore: "consul snapshot restore",
+            directory_flag: None,
         }),
         export_while_running: Some("save at least the keys with `consul kv export`"),
-        snapshot_command: Some("consul snapshot save backup.snap"),
+        snapshot_command: Some("consul snapshot save"),
         ..Facts::NONE.operation
     },
     ..Facts::NONE

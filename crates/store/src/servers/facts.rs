@@ -224,7 +224,8 @@ pub struct OperationFacts {
     pub after_start: Option<&'static str>,
     /// See [`Owner::step_after_going_back`].
     pub after_going_back: Option<&'static str>,
-    /// The command that saves the state of a running server into a file that raftlog can verify.
+    /// The command that saves the state of a running server into a file that raftlog can verify. The
+    /// name of the file follows it.
     pub snapshot_command: Option<&'static str>,
     /// How else its data is saved while it runs. It continues a sentence.
     pub export_while_running: Option<&'static str>,
@@ -243,8 +244,10 @@ impl OperationFacts {
 #[derive(Clone, Copy)]
 pub struct Saved {
     pub form: SavedForm,
-    /// How to restore it, given the file and a free name for a directory, both quoted.
-    pub restore: fn(&str, &str) -> String,
+    /// The command that restores it. The name of the file follows it.
+    pub restore: &'static str,
+    /// The flag of that command for the new data directory, if it makes one.
+    pub directory_flag: Option<&'static str>,
 }
 
 /// All that a [`Saved`] file shows of its server.

@@ -117,9 +117,10 @@ static FACTS: Facts = Facts {
         state_viewer: Some("nomad operator raft state DATA_DIR"),
         saved: Some(Saved {
             form: SavedForm::Plain,
-            restore: |file, _| format!("nomad operator snapshot restore {file}"),
+            restore: "nomad operator snapshot restore",
+            directory_flag: None,
         }),
-        snapshot_command: Some("nomad operator snapshot save backup.snap"),
+        snapshot_command: Some("nomad operator snapshot save"),
         ..Facts::NONE.operation
     },
     ..Facts::NONE

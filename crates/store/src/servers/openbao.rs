@@ -74,9 +74,10 @@ static FACTS: Facts = Facts {
         ),
         saved: Some(Saved {
             form: SavedForm::Sealed,
-            restore: |file, _| format!("bao operator raft snapshot restore {file}"),
+            restore: "bao operator raft snapshot restore",
+            directory_flag: None,
         }),
-        snapshot_command: Some("bao operator raft snapshot save backup.snap"),
+        snapshot_command: Some("bao operator raft snapshot save"),
         ..Facts::NONE.operation
     },
     space: super::vault::SPACE,

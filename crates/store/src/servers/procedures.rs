@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::Verb;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 
 use crate::servers::libraries::NewId;
@@ -55,9 +56,8 @@ pub(super) fn save_copy(path: &Path) -> Remedy {
     let text = "Back up the node before the server starts and overwrites the file, and read the \
         missing data from the backup";
     let command = [
-        Word::shell("raftlog backup "),
+        Word::Raftlog(Verb::Backup),
         Word::Node(path.to_owned()),
-        Word::shell(" "),
         Word::Unused(path.to_owned(), ".tar.gz"),
     ];
     Procedure::new("save-copy", Loss::Nothing)
@@ -69,7 +69,7 @@ pub(super) fn save_copy(path: &Path) -> Remedy {
 
 /// Puts back the log of `node` that `migrate --in-place` has replaced.
 pub(super) fn revert_conversion(node: &Path) -> Remedy {
-    let command = [Word::shell("raftlog revert "), Word::Node(node.to_owned())];
+    let command = [Word::Raftlog(Verb::Revert), Word::Node(node.to_owned())];
     Procedure::new("revert", Loss::Nothing)
         .ending(". Revert the conversion")
         .step("revert the conversion", command)

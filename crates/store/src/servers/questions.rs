@@ -2,6 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy, Word};
+use raftlog_model::{Code, Finding, Findings, IndexRange, LogId, LogIndex, LogState, Server, Term};
+use raftlog_vfs::Fs;
+
 use crate::api::{StateMark, Store};
 use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::beside::read;
@@ -9,9 +13,6 @@ use crate::servers::content::is_leftover;
 use crate::servers::snapshots::{META, Snapshots, read_meta, vault};
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
 use crate::target::wal_placeholder;
-use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
-use raftlog_model::{Code, Finding, Findings, IndexRange, LogId, LogIndex, LogState, Server, Term};
-use raftlog_vfs::Fs;
 
 pub(crate) use crate::servers::owner::evidence::Evidence;
 
@@ -454,7 +455,7 @@ pub enum Means {
     /// A person.
     Person,
     /// This command of another program.
-    Command(String),
+    Command(Vec<Word>),
     /// `recover --write`, which gives these files these texts.
     Write(Vec<(PathBuf, String)>),
     /// `recover --copy-log`, from the first of these directories to the others.

@@ -129,9 +129,10 @@ static FACTS: Facts = Facts {
         ),
         saved: Some(Saved {
             form: SavedForm::Sealed,
-            restore: |file, _| format!("vault operator raft snapshot restore {file}"),
+            restore: "vault operator raft snapshot restore",
+            directory_flag: None,
         }),
-        snapshot_command: Some("vault operator raft snapshot save backup.snap"),
+        snapshot_command: Some("vault operator raft snapshot save"),
         ..Facts::NONE.operation
     },
     space: SPACE,

@@ -4,6 +4,17 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::bytes::set_len;
+use raftlog_model::change::Action;
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Code, Finding, Findings, IoError, Severity};
+use raftlog_store::fastlog::ANCHOR_FILE;
+use raftlog_store::node_files::{Role, is_reserved, is_text_log, may_hold_state};
+use raftlog_store::open::app_files::is_sqlite_journal;
+use raftlog_store::target::{Ownership, wal_placeholder};
+use raftlog_store::{Format, StoreError, place_of};
+use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
+
 use crate::archive::BLOCK_BYTES;
 use crate::backup::file_list::is_database;
 use crate::backup::in_place::Unpacked;
@@ -11,16 +22,6 @@ use crate::backup::in_place::place::Place;
 use crate::backup::links::target_inside;
 use crate::backup::state::holds_data;
 use crate::change::{Node, OriginalFiles, replace_with_placeholder};
-use crate::event::{Meter, Observer, Phase};
-use crate::model::bytes::set_len;
-use crate::model::change::Action;
-use crate::model::{Code, Finding, Findings, IoError, Severity};
-use crate::store::fastlog::ANCHOR_FILE;
-use crate::store::node_files::{Role, is_reserved, is_text_log, may_hold_state};
-use crate::store::open::app_files::is_sqlite_journal;
-use crate::store::target::{Ownership, wal_placeholder};
-use crate::store::{Format, StoreError, place_of};
-use crate::vfs::{FileKind, Fs, OpenMode, parent_of, read_exact_at};
 
 #[derive(Default)]
 pub(super) struct Actions {
@@ -313,7 +314,7 @@ impl Walk<'_> {
             return;
         }
         self.actions.replaces_state |= !self.fs.list(&path).is_ok_and(|names| names.is_empty())
-            && !path.ends_with(crate::store::target::INSIDE);
+            && !path.ends_with(raftlog_store::target::INSIDE);
         self.actions.list.push(Action::SetAside(path));
     }
 

@@ -3,20 +3,21 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::{Action, Losses};
+use raftlog_model::{Code, Finding};
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::may_be_written_since;
+use raftlog_store::open::app_files::database_of_journal;
+use raftlog_store::place_of;
+use raftlog_vfs::Fs;
+
 use crate::backup::in_place::actions::Actions;
 use crate::backup::in_place::place::Place;
 use crate::backup::in_place::{Replacement, Unpacked};
 use crate::backup::state::is_trimmed;
 use crate::backup::{Exclusion, is_application_data};
 use crate::change::Node;
-use crate::model::change::{Action, Losses};
-use crate::model::{Code, Finding};
 use crate::node::logs::ReadLog;
-use crate::store::journal::resolved;
-use crate::store::node_files::may_be_written_since;
-use crate::store::open::app_files::database_of_journal;
-use crate::store::place_of;
-use crate::vfs::Fs;
 
 /// Whether the node with the log `own` may have run since its `backup` was made.
 pub(super) fn may_have_run(node: &Node, own: Option<&ReadLog>, backup: &ReadLog) -> bool {

@@ -13,25 +13,27 @@ mod unread;
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_fastlog::paths::absolute;
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::{Findings, IoError};
+use raftlog_store::node_files::NodeFiles;
+use raftlog_store::redb::described::ConfirmedLayout;
+use raftlog_store::servers::usual_place_of_log;
+use raftlog_store::target::wal_placeholder;
+use raftlog_store::{Input, Level, OpenOptions, Owner, StoreError};
+use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
+
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::{Manifest, Provenance, VerdictFinding};
 use crate::change::{
     Change, Lineage, Log, Node, OriginalFiles, RecordedAttributes, RecordedModes, RestoredNode,
 };
-use crate::event::Observer;
-use crate::fastlog::paths::absolute;
 use crate::migrate::layout_file::confirmed_in;
-use crate::model::change::Losses;
-use crate::model::{Findings, IoError};
 use crate::node::logs::NodeLogs;
-use crate::store::node_files::NodeFiles;
-use crate::store::redb::described::ConfirmedLayout;
-use crate::store::servers::usual_place_of_log;
-use crate::store::target::wal_placeholder;
-use crate::store::{Input, Level, OpenOptions, Owner, StoreError};
-use crate::vfs::{Clock, FileKind, Fs, parent_of};
 use actions::Actions;
 use place::Place;
+
 pub use target::Layout;
 
 /// A backup whose files can be read.

@@ -2,20 +2,21 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::node_files::{
+    LOG_DIR, LOG_FILE, NodeFiles, OwnFiles, Role, is_application_file, log_folder,
+};
+use raftlog_store::open::app_files::usual_fastlog;
+use raftlog_store::redb::holds_log;
+use raftlog_store::servers::usual_format_at;
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::target::{CHANGES_FOLDER, INSIDE};
+use raftlog_store::{Format, Owner, Recognised, RedbSchema};
+use raftlog_vfs::{Fs, parent_of};
+
 use crate::backup::Part;
 use crate::backup::in_place::{Error, Unpacked, absolute};
 use crate::change::Node;
 use crate::node::logs::{NodeLogs, ReadLog};
-use crate::store::node_files::{
-    LOG_DIR, LOG_FILE, NodeFiles, OwnFiles, Role, is_application_file, log_folder,
-};
-use crate::store::open::app_files::usual_fastlog;
-use crate::store::redb::holds_log;
-use crate::store::servers::usual_format_at;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::target::{CHANGES_FOLDER, INSIDE};
-use crate::store::{Format, Owner, Recognised, RedbSchema};
-use crate::vfs::{Fs, parent_of};
 
 /// All paths are absolute.
 pub(super) struct Place {

@@ -3,12 +3,13 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::inserted_folder;
+use raftlog_vfs::{FileKind, Fs};
+
 use crate::backup::manifest::DATA_NAME;
 use crate::backup::{Manifest, Part, Provenance};
 use crate::change::Node;
-use crate::store::journal::resolved;
-use crate::store::node_files::inserted_folder;
-use crate::vfs::{FileKind, Fs};
 
 /// Where the files of a backup were when it was made.
 #[doc(hidden)]

@@ -6,6 +6,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlog_model::Severity;
+use raftlog_model::change::Action;
+use raftlog_model::event::Observer;
+use raftlog_store::journal::resolved;
+use raftlog_store::node_files::{NodeFiles, Role, is_reserved};
+use raftlog_store::open::app_files::is_same_place;
+use raftlog_store::servers::owner_of_directory;
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Input, Level, OpenOptions, Owner, StoreError};
+use raftlog_vfs::{Clock, FileKind, Fs};
+
 use crate::backup::files_only::{
     files_below, finds_no_log, has_files, has_no_readable_log, refuse_in_use,
 };
@@ -15,18 +26,8 @@ use crate::backup::in_place::{Error, Replacement, Unpacked, absolute, later_file
 use crate::backup::manifest::{NAMES_MAX, NotPacked};
 use crate::backup::{self, VerdictFinding, begins_as_backup, is_named_as_tar};
 use crate::change::{Goal, Node};
-use crate::event::Observer;
-use crate::model::Severity;
-use crate::model::change::Action;
 use crate::node::is_about_rows;
 use crate::node::logs::NodeLogs;
-use crate::store::journal::resolved;
-use crate::store::node_files::{NodeFiles, Role, is_reserved};
-use crate::store::open::app_files::is_same_place;
-use crate::store::servers::owner_of_directory;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Input, Level, OpenOptions, Owner, StoreError};
-use crate::vfs::{Clock, FileKind, Fs};
 
 impl Unpacked<'_> {
     /// Whether the backup is of a directory whose log raftlog does not read, as opposed to one with a damaged

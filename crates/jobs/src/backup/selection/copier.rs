@@ -8,19 +8,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlog_model::event::{Event, Observer, Phase};
+use raftlog_model::{Code, FaultKind, Finding, Findings, Place, Severity};
+use raftlog_store::node_files::{has_name_of_text_log, is_reserved};
+use raftlog_store::open::live::{check_room, copy_stored};
+use raftlog_store::servers::owner_of_directory;
+use raftlog_vfs::view::{Shown, View};
+use raftlog_vfs::{Clock, FileKind, Fs, Metadata, OpenMode, VfsFile};
+
 use crate::archive::check_name;
 use crate::backup::Error;
 use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
 use crate::backup::selection::Selected;
 use crate::backup::state::linked_state;
-use crate::event::{Event, Observer, Phase};
-use crate::model::{Code, FaultKind, Finding, Findings, Place, Severity};
-use crate::store::node_files::has_name_of_text_log;
-use crate::store::node_files::is_reserved;
-use crate::store::open::live::{check_room, copy_stored};
-use crate::store::servers::owner_of_directory;
-use crate::vfs::view::{Shown, View};
-use crate::vfs::{Clock, FileKind, Fs, Metadata, OpenMode, VfsFile};
 
 /// A file is *quiet* if it was not written for this long. It is unlikely to change during the backup.
 const QUIET: Duration = Duration::from_secs(3600);

@@ -4,15 +4,16 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::event::{Observer, Unobserved};
+use raftlog_model::{GroupId, IndexRange, Severity, Term};
+use raftlog_store::redb::has_known_terms;
+use raftlog_store::{Level, Store, StoreError};
+use raftlog_vfs::Fs;
+
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::source::LockedSource;
 use crate::backup::{Error, Examiner};
-use crate::event::{Observer, Unobserved};
-use crate::model::{GroupId, IndexRange, Severity, Term};
 use crate::node::{Identity, NodeState};
-use crate::store::redb::has_known_terms;
-use crate::store::{Level, Store, StoreError};
-use crate::vfs::Fs;
 use crate::{imported_store, state_store};
 
 impl LockedSource {

@@ -3,14 +3,15 @@
 use std::collections::HashSet;
 use std::path::Path;
 
+use raftlog_model::{Code, Finding, Findings, Severity};
+use raftlog_store::journal::KeptLayouts;
+use raftlog_store::{OpenStore, Recognised, StoreError, place_of};
+use raftlog_vfs::{FileKind, Fs};
+
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::Verdict;
 use crate::backup::missing_state::{left_out_fault, left_out_of_application};
 use crate::backup::{Error, io_error};
-use crate::model::{Code, Finding, Findings, Severity};
-use crate::store::journal::KeptLayouts;
-use crate::store::{OpenStore, Recognised, StoreError, place_of};
-use crate::vfs::{FileKind, Fs};
 
 /// Reports the files of the source at `path` that are packed under another name, a log that was found
 /// in a copy of the node, and the folders that are not packed.

@@ -6,17 +6,18 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::Error;
-use crate::backup::manifest::Verdict;
-use crate::model::remedy::Wording;
-use crate::model::{Code, Finding, Remedy};
-use crate::node::other_logs::{rivals, warn_only_of};
-use crate::store::open::{Opener, lock_shared, recognise};
-use crate::store::{
+use raftlog_model::remedy::Wording;
+use raftlog_model::{Code, Finding, Remedy};
+use raftlog_store::open::{Opener, lock_shared, recognise};
+use raftlog_store::{
     Format, Found, Level, OpenError, OpenOptions, OpenStore, Recognised, StoreError, servers,
     unwatched,
 };
-use crate::vfs::{Clock, FileKind, Fs, Held};
+use raftlog_vfs::{Clock, FileKind, Fs, Held};
+
+use crate::backup::Error;
+use crate::backup::manifest::Verdict;
+use crate::node::other_logs::{rivals, warn_only_of};
 
 /// Recognises the store at `path`. A directory is packed even if it has no log or several.
 pub(in crate::backup) fn describe(

@@ -5,13 +5,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::IoError;
+use raftlog_store::StoreError;
+use raftlog_store::servers::{all, usual_place_of_log};
+use raftlog_store::target::Ownership;
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Fs, parent_of};
+
 use crate::change::Lease;
-use crate::model::IoError;
-use crate::store::StoreError;
-use crate::store::servers::{all, usual_place_of_log};
-use crate::store::target::Ownership;
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Fs, parent_of};
 
 impl Lease<'_> {
     /// Runs `change` on a file system in which `node` has the folder for its log. A dry run creates

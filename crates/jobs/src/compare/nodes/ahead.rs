@@ -4,10 +4,11 @@
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{Builder, Scope};
 
+use raftlog_model::{GroupId, IndexRange};
+use raftlog_store::Batches;
+use raftlog_store::ahead::Ahead;
+
 use super::ComparedNode;
-use crate::model::{GroupId, IndexRange};
-use crate::store::Batches;
-use crate::store::ahead::Ahead;
 
 /// With fewer groups, the thread would cost more than it saves.
 const GROUPS_MIN: usize = 64;

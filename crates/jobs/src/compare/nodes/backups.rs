@@ -4,10 +4,11 @@
 
 use std::ffi::OsString;
 
+use raftlog_model::{Entry, EntryKind, IndexRange, LogIndex};
+
 use super::left_out::{are_in_different_clusters, member_id};
 use super::roster::Readable;
 use super::subject::Origin;
-use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::node::tail::LONG_APPENDS;
 use crate::node::{Log, Membership, NodeState};
 

@@ -3,6 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::Wording;
+use raftlog_model::{Code, Finding, GroupId, Severity};
+use raftlog_vfs::Fs;
+
 use super::empty_voters::ApplicationCluster;
 use super::given_members::Template;
 use super::shards::Shards;
@@ -15,10 +20,6 @@ use super::{
 use crate::compare::Error;
 use crate::compare::members_file::MembersFile;
 use crate::compare::recover::{self, Refusal};
-use crate::event::Observer;
-use crate::model::remedy::Wording;
-use crate::model::{Code, Finding, GroupId, Severity};
-use crate::vfs::Fs;
 
 /// For the path of a node and a group, the error that keeps its server from starting.
 pub type Obstacles = BTreeMap<(String, GroupId), Finding>;
@@ -84,10 +85,10 @@ pub struct Comparison {
     pub(super) way_to_new_address: Option<String>,
     /// For each node that would crash on a `peers.json`: its path, why, and the ways around that.
     #[doc(hidden)]
-    pub chunks: Vec<(String, Refusal, Vec<crate::model::remedy::ProcedureStep>)>,
+    pub chunks: Vec<(String, Refusal, Vec<raftlog_model::remedy::ProcedureStep>)>,
     /// The server's own recovery as a remedy, with what it loses on the node with the newest log.
     #[doc(hidden)]
-    pub own_way: Option<crate::model::remedy::Advice>,
+    pub own_way: Option<raftlog_model::remedy::Advice>,
 }
 
 impl fmt::Debug for Comparison {

@@ -5,8 +5,9 @@
 
 use std::cmp::Reverse;
 
+use raftlog_model::{LogIndex, Term};
+
 use super::{ComparedNode, Comparison};
-use crate::model::{LogIndex, Term};
 use crate::node::{Cluster, Membership};
 
 const WRITE_IDS: &str =

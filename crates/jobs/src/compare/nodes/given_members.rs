@@ -6,13 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlog_model::{Code, Finding, GroupId, LogId, Server, Severity, Suffrage};
+use raftlog_store::embedded::recorded_node_id;
+
 use super::{ComparedNode, Comparison};
 use crate::compare::Error;
 use crate::compare::members_file::{GivenGroup, MembersFile, Question, section_of, template};
-use crate::model::{Code, Finding, GroupId, LogId, Server, Severity, Suffrage};
 use crate::node::application::start_of_last_membership;
 use crate::node::{Cluster, Evidence, Identity, Membership, NodeState, describe_groups};
-use crate::store::embedded::recorded_node_id;
 
 /// A node that will be compared.
 pub(super) struct NodeToCompare<'n> {

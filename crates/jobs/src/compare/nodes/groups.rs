@@ -3,6 +3,10 @@
 
 mod conclusion;
 
+use raftlog_model::GroupId;
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_store::servers::questions::Objection;
+
 use super::ahead::GroupsAhead;
 use super::given_members::Template;
 use super::histories::Separation;
@@ -15,10 +19,7 @@ use super::{
 use crate::compare::chosen_groups;
 use crate::compare::group::Side;
 use crate::compare::side_by_side::Failure;
-use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::GroupId;
 use crate::node::{self, application};
-use crate::store::servers::questions::Objection;
 
 /// The results of the groups that have been judged so far.
 #[derive(Default)]

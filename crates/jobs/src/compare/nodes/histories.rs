@@ -13,18 +13,19 @@
 
 use std::collections::BTreeSet;
 
+use raftlog_model::{Code, Finding, GroupId, LogIndex, Term};
+use raftlog_store::etcd_wal::SavedStore;
+use raftlog_store::open::terms_may_fall;
+use raftlog_store::servers::questions::Objection;
+use raftlog_store::{Format, StoreError};
+use raftlog_vfs::parent_of;
+
 use super::left_out::{are_in_different_clusters, member_id};
 use super::procedures::choose_side;
 use super::roster::Readable;
 use super::subject::{Entrant, Origin};
 use super::{Conflict, ConflictKind, ConflictSide, backups};
-use crate::model::{Code, Finding, GroupId, LogIndex, Term};
 use crate::node::{Log, NodeState, StateEnd};
-use crate::store::etcd_wal::SavedStore;
-use crate::store::open::terms_may_fall;
-use crate::store::servers::questions::Objection;
-use crate::store::{Format, StoreError};
-use crate::vfs::parent_of;
 
 /// A node with a log. Damage must not hide a restore, because the plan would then give up the damaged side.
 struct Witness<'n> {

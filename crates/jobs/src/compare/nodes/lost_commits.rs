@@ -18,12 +18,13 @@
 
 use std::cmp::Reverse;
 
+use raftlog_model::remedy::Remedy;
+use raftlog_model::{Code, Finding, IndexRange, LogIndex, Severity, Term};
+use raftlog_store::snapshots::is_hashicorp_format;
+
 use super::procedures::{mend_first, recover_from, recover_with_all, start_in_order};
 use super::{ComparedNode, GroupVerdict, NodeView, WhyNotKind};
-use crate::model::remedy::Remedy;
-use crate::model::{Code, Finding, IndexRange, LogIndex, Severity, Term};
 use crate::node::{Cluster, Log, tail};
-use crate::store::snapshots::is_hashicorp_format;
 
 /// The errors of the files beside a log. Any other error puts the log or its hard state in doubt, or
 /// shows files of another node.

@@ -19,21 +19,22 @@ mod reordered;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) use fields::Fields;
+use raftlog_model::event::{Meter, Observer};
+use raftlog_model::{
+    AsEntryRef, Dialect, Entry, EntryKind, EntryRef, GroupId, IndexRange, LogId, LogIndex,
+    LogState, Term,
+};
+use raftlog_store::ahead::Ahead;
+use raftlog_store::open::memberships;
+use raftlog_store::servers::questions::Parting;
 
 use super::ahead::GroupLogs;
 use super::{ComparedNode, Conflict};
 use crate::compare::group::Side;
 use crate::compare::side_by_side::{Failure, Row, read_side_by_side};
-use crate::event::{Meter, Observer};
-use crate::model::{
-    AsEntryRef, Dialect, Entry, EntryKind, EntryRef, GroupId, IndexRange, LogId, LogIndex,
-    LogState, Term,
-};
 use crate::node::Log;
-use crate::store::ahead::Ahead;
-use crate::store::open::memberships;
-use crate::store::servers::questions::Parting;
+
+pub(super) use fields::Fields;
 
 /// One of the logs that are read side by side, and how it compares with the others so far.
 #[derive(Debug, Default)]

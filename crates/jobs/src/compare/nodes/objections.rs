@@ -4,13 +4,14 @@
 //! skipped, or from a damaged id. `histories`, `quorums`, `lost_commits`, `old_leaders` and
 //! `unknown_members` raise their own.
 
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{Code, Finding, GroupId};
+use raftlog_store::servers::questions::{Objection, Peer, Peers};
+use raftlog_store::servers::{differ_in_one_byte, is_uuid};
+
 use super::merge::LogMerge;
 use super::procedures::{doubtful_skip, forgotten_skip};
 use super::{ComparedNode, ConflictKind, NodeView, Outcome};
-use crate::model::remedy::{Loss, Procedure, Remedy};
-use crate::model::{Code, Finding, GroupId};
-use crate::store::servers::questions::{Objection, Peer, Peers};
-use crate::store::servers::{differ_in_one_byte, is_uuid};
 
 /// The objections that follow from comparing the entries of `group`.
 pub(super) fn of(

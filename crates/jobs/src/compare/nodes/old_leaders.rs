@@ -17,12 +17,13 @@ mod withdrawal_procedures;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use raftlog_model::{Code, Finding, GroupId, LogIndex, Severity, Term};
+use raftlog_store::servers::questions::Objection;
+
 use super::procedures::{MEND_FIRST, has_remedy};
 use super::{ComparedNode, GroupVerdict, NodeView, START_IN_ORDER};
-use crate::model::{Code, Finding, GroupId, LogIndex, Severity, Term};
 use crate::node::Cluster;
 use crate::node::resuming::OldLeader;
-use crate::store::servers::questions::Objection;
 
 pub(super) use withdrawal_procedures::offer_withdrawal;
 

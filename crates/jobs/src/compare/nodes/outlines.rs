@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlog_model::event::{Meter, Observer};
+use raftlog_model::{Entry, GroupId, IndexRange, LogIndex};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -15,8 +17,6 @@ use crate::compare::group::Side;
 use crate::compare::outline::{Outline, Proof};
 use crate::compare::side_by_side::Failure;
 use crate::compare::summary::{marks_of, outline_of};
-use crate::event::{Meter, Observer};
-use crate::model::{Entry, GroupId, IndexRange, LogIndex};
 
 /// Something that the comparison cannot tell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -6,9 +6,10 @@
 //! Only a sharded cluster has removed replicas. Such a replica still takes part if its log is newer than those of
 //! the other replicas, if it has committed different entries, or if removed replicas could elect a leader.
 
+use raftlog_model::GroupId;
+
 use super::ComparedNode;
 use super::merge::Lane;
-use crate::model::GroupId;
 use crate::node::{Cluster, Log, Membership};
 
 /// The positions of these nodes, ascending. `all` is the cluster of all `nodes`.

@@ -1,8 +1,9 @@
 //! The remedies that only a comparison finds.
 
+use raftlog_model::remedy::{Loss, Procedure, ProcedureStep, Remedy, Word};
+use raftlog_model::{Code, Finding, LogIndex, Severity, Verb};
+
 use crate::compare::recover::{Refusal, chunk_refusal};
-use crate::model::remedy::{Loss, Procedure, ProcedureStep, Remedy, Word};
-use crate::model::{Code, Finding, LogIndex, Severity};
 use crate::node::NodeState;
 
 /// The name of the procedure that lets the node with the longest log win the election.
@@ -22,9 +23,11 @@ pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) ->
     );
     let text = "Skip the entry on that node too, before any node starts";
     let command = [
-        Word::shell("raftlog rewind "),
+        Word::Raftlog(Verb::Rewind),
         Word::Node(forgotten.into()),
-        Word::Shell(format!(" --skip {index} --out ")),
+        Word::Flag("skip"),
+        Word::text(index),
+        Word::Flag("out"),
         Word::Unused(forgotten.into(), ".skipped"),
     ];
     let skip =
@@ -64,7 +67,7 @@ pub(super) fn start_in_order(keeper: &str, others: &str) -> Remedy {
 
 /// For committed entries that only a minority has, if `keeper` cannot be elected.
 pub(super) fn recover_from(keeper: &str) -> Remedy {
-    let command = [Word::shell("raftlog recover "), Word::Node(keeper.into())];
+    let command = [Word::Raftlog(Verb::Recover), Word::Node(keeper.into())];
     Procedure::new("recover", Loss::LaterWrites)
         .step("keep all nodes stopped, and back them up", [])
         .say(&format!(
@@ -76,8 +79,8 @@ pub(super) fn recover_from(keeper: &str) -> Remedy {
 
 /// Like [`recover_from`], for an application, whose recovery keeps the members.
 pub(super) fn recover_with_all<'p>(keeper: &str, nodes: impl Iterator<Item = &'p str>) -> Remedy {
-    let nodes = nodes.flat_map(|path| [Word::shell(" "), Word::Node(path.into())]);
-    let command = Vec::from_iter([Word::shell("raftlog recover")].into_iter().chain(nodes));
+    let nodes = nodes.map(|path| Word::Node(path.into()));
+    let command = Vec::from_iter([Word::Raftlog(Verb::Recover)].into_iter().chain(nodes));
     Procedure::new("recover", Loss::LaterWrites)
         .say("keep all nodes stopped, and back them up")
         .step(&format!("{keeper} cannot win an election, so the cluster needs a recovery"), command)
@@ -87,8 +90,8 @@ pub(super) fn recover_with_all<'p>(keeper: &str, nodes: impl Iterator<Item = &'p
 /// For `outdated` nodes that would elect a leader without the `others`. They can do so before any leader
 /// reaches them, so no order of starts is safe.
 pub(super) fn start_without(outdated: &str, others: &[&str]) -> Remedy {
-    let nodes = others.iter().flat_map(|path| [Word::shell(" "), Word::Node(path.into())]);
-    let command: Vec<Word> = [Word::shell("raftlog compare")].into_iter().chain(nodes).collect();
+    let nodes = others.iter().map(|path| Word::Node(path.into()));
+    let command: Vec<Word> = [Word::Raftlog(Verb::Compare)].into_iter().chain(nodes).collect();
     Procedure::new("start-without", Loss::OwnCopy)
         .say(&format!("keep {outdated} stopped"))
         .step("compare the other nodes, and start or recover them as that command advises", command)
@@ -142,9 +145,11 @@ pub(super) fn around_chunks(
         no peers.json. The other members are removed, and must stay stopped. The command warns \
         that it undoes nothing, and prints steps for restoring keys: ignore both here";
     let rewind = [
-        Word::shell("raftlog rewind "),
+        Word::Raftlog(Verb::Rewind),
         Word::Node(path.into()),
-        Word::Shell(format!(" --before {cut} --out ")),
+        Word::Flag("before"),
+        Word::text(cut),
+        Word::Flag("out"),
         Word::Unused(path.into(), ".alone"),
     ];
     let start = "give the copy the old node's gossip keyring files (none if the old node had \

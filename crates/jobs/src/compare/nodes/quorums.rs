@@ -12,11 +12,12 @@
 
 use std::collections::BTreeSet;
 
+use raftlog_model::{Code, Finding, LogIndex, Term};
+use raftlog_store::snapshots::is_hashicorp_format;
+
 use super::procedures::{choose_side, start_without};
 use super::{ComparedNode, GroupVerdict, NodeView, WhyNot, WhyNotKind};
-use crate::model::{Code, Finding, LogIndex, Term};
 use crate::node::{Cluster, Membership};
-use crate::store::snapshots::is_hashicorp_format;
 
 /// A node that can start, and whose files show how it would vote.
 struct Elector<'n> {

@@ -1,5 +1,10 @@
 //! Reads the given nodes, settles their ids, and records which of them are left out.
 
+use raftlog_model::GroupId;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::Wording;
+use raftlog_store::{Format, StoreError};
+
 use super::given_members::{self, NodeToCompare};
 use super::groups::compare_logs;
 use super::histories::Separation;
@@ -8,12 +13,8 @@ use super::{ComparedNode, Comparison, LeftOut, LeftOutKind, NodeView, without_gr
 use crate::compare::Error;
 use crate::compare::members_file::MembersFile;
 use crate::compare::side_by_side::Failure;
-use crate::event::Observer;
-use crate::model::GroupId;
-use crate::model::remedy::Wording;
 use crate::node::NodeState;
 use crate::node::application::{self, NamedNode};
-use crate::store::{Format, StoreError};
 
 /// All given nodes.
 #[derive(Default)]

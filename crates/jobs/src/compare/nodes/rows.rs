@@ -1,9 +1,10 @@
 //! Builds the row of the report for one node and group.
 
+use raftlog_model::{GroupId, HardStateView, LogIndex, SnapshotView};
+
 use super::merge::Lane;
 use super::subject::Entrant;
 use super::{ComparedNode, LeftOut, NodeView, WhyNot, WhyNotKind};
-use crate::model::{GroupId, HardStateView, LogIndex, SnapshotView};
 use crate::node::{Cluster, Hindrance, NodeState};
 
 /// Maximum number of ranges of missing entries that a message lists.

@@ -13,10 +13,11 @@ mod recovery;
 
 use std::collections::BTreeSet;
 
+use raftlog_model::remedy::Precaution;
+use raftlog_model::{GroupId, LogIndex, Term};
+
 use super::participants::lists;
 use super::{ComparedNode, Comparison, GroupVerdict, NodeView, old_leaders};
-use crate::model::remedy::Precaution;
-use crate::model::{GroupId, LogIndex, Term};
 use crate::node::{Cluster, Log, Membership};
 
 pub use recovery::ShardedRecovery;

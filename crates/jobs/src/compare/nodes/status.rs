@@ -4,6 +4,8 @@
 //! the findings that have a concern of their own, and then uses [`Comparison::standing`].
 //! [`Comparison::status`] maps that concern to the verdict.
 
+use raftlog_model::remedy::Advice;
+use raftlog_model::{Code, Finding};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -13,8 +15,6 @@ use super::procedures::has_remedy;
 use super::{Comparison, Conflict, GroupVerdict, NodeView, START_IN_ORDER, Standing};
 use crate::compare::addresses::Address;
 use crate::compare::recover::{OLD_SUMMARY, Refusal, lone_copy, renamed_voter};
-use crate::model::remedy::Advice;
-use crate::model::{Code, Finding};
 
 /// The verdict on a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]

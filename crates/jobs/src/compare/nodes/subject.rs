@@ -2,13 +2,14 @@
 
 use std::fmt;
 
+use raftlog_model::event::Observer;
+use raftlog_model::{GroupId, IndexRange, LogIndex, Term};
+use raftlog_store::journal::{self, GroupEnd, Status};
+use raftlog_store::{Input, Level, LogOrigin, Recognised, StoreError};
+use raftlog_vfs::Fs;
+
 use crate::compare::summary::{Summarized, Summary, Traits};
-use crate::event::Observer;
-use crate::model::{GroupId, IndexRange, LogIndex, Term};
 use crate::node::{NodeState, StateEnd, Terms};
-use crate::store::journal::{self, GroupEnd, Status};
-use crate::store::{Input, Level, LogOrigin, Recognised, StoreError};
-use crate::vfs::Fs;
 
 /// A node to compare.
 #[derive(Clone, Copy)]

@@ -3,15 +3,16 @@
 
 use std::path::Path;
 
-use super::subject::{Entrant, Origin};
-use super::*;
-use crate::event::Unobserved;
-use crate::model::remedy::facts_only;
-use crate::model::{
+use raftlog_model::event::Unobserved;
+use raftlog_model::remedy::facts_only;
+use raftlog_model::{
     Code, EntryKind, FaultKind, Finding, HardState, LogState, SharedBytes, SnapshotNote,
 };
-use crate::store::memory::MemoryStore;
-use crate::store::{Format, Input, Recognised};
+use raftlog_store::memory::MemoryStore;
+use raftlog_store::{Format, Input, Recognised};
+
+use super::subject::{Entrant, Origin};
+use super::*;
 
 /// Builds a log from pairs of an index range and the term of its entries.
 fn log(ranges: &[(std::ops::RangeInclusive<u64>, u64)]) -> MemoryStore {
@@ -142,7 +143,7 @@ fn the_higher_term_wins_a_tie_between_two_diverged_logs() {
 #[test]
 fn different_entries_of_one_index_and_term_cannot_come_from_raft() {
     let node = log(&[(1..=9, 2)]);
-    type Change = fn(&mut crate::model::Entry);
+    type Change = fn(&mut raftlog_model::Entry);
     let changes: [Change; 3] = [
         |entry| entry.payload = Some(vec![9].into()),
         |entry| entry.kind = EntryKind::Noop,

@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_store::{Format, Recognised, StoreFile, journal};
+use raftlog_vfs::{FileKind, Fs, OpenMode, have_same_bytes};
+
 use super::subject::Origin;
 use crate::compare::summary::Likeness;
-use crate::store::{Format, Recognised, StoreFile, journal};
-use crate::vfs::{FileKind, Fs, OpenMode, have_same_bytes};
 
 /// An earlier node whose store has the same bytes.
 #[derive(Clone, Copy)]

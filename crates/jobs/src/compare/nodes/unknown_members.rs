@@ -3,11 +3,12 @@
 
 use std::cmp::Reverse;
 
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{Code, Finding};
+use raftlog_store::servers::questions::Objection;
+
 use super::empty_voters::ApplicationCluster;
 use super::{Cluster, ComparedNode, Conflict, START_IN_ORDER};
-use crate::model::remedy::{Loss, Procedure, Remedy};
-use crate::model::{Code, Finding};
-use crate::store::servers::questions::Objection;
 
 /// Adds such an order to the `objections` unless they have one, and says what each order assumes.
 pub(super) fn object(

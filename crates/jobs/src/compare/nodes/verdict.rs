@@ -22,9 +22,10 @@
 
 mod forks;
 
+use raftlog_model::{GroupId, IndexRange, LogIndex};
+
 use super::merge::{Lane, LogMerge};
 use super::{ComparedNode, Conflict, ConflictKind, GroupVerdict, Joint, NodeView};
-use crate::model::{GroupId, IndexRange, LogIndex};
 use crate::node::{Cluster, Log};
 
 /// Selects nodes by their positions.

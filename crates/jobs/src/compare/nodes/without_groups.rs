@@ -1,10 +1,11 @@
 //! A node whose replicas have all moved away has no group. It is healthy unless a group still counts on it.
 
+use raftlog_model::GroupId;
+use raftlog_store::Format;
+
 use super::given_members::NodeToCompare;
 use super::{Comparison, NodeView};
-use crate::model::GroupId;
 use crate::node::{Cluster, Log};
-use crate::store::Format;
 
 /// A redb file without groups is read as one empty log without a name. Beside named groups, that is no group.
 pub(super) fn drop_unnamed_logs(nodes: &mut [NodeToCompare<'_>]) {

@@ -1,13 +1,14 @@
 //! Decides whether a cluster needs a recovery, and which node it keeps.
 
+use raftlog_model::remedy::{Procedure, Remedy};
+use raftlog_model::{Finding, Findings};
+use raftlog_store::etcd_wal::START_FROM_COPY;
+use raftlog_store::servers::steps_to_rejoin;
+
 use crate::compare::nodes::{
     Cluster, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
 use crate::compare::recover::Refusal;
-use crate::model::remedy::{Procedure, Remedy};
-use crate::model::{Finding, Findings};
-use crate::store::etcd_wal::START_FROM_COPY;
-use crate::store::servers::steps_to_rejoin;
 
 /// Chooses the node to keep: the one that lacks the fewest possibly committed entries. The first
 /// node wins a tie. A group in `joint_groups` needs a majority of both voter sets.

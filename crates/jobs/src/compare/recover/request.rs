@@ -2,17 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::change::Losses;
+use raftlog_model::event::Observer;
+use raftlog_model::remedy::ProcedureStep;
+use raftlog_store::servers::{UNKNOWN_PROGRAM, copy_reconfigured_log};
+use raftlog_store::{Level, OpenStore, Owner, Recognised, StoreError};
+
 use crate::change::Change;
 use crate::compare::addresses::{self, Address, new_members};
 use crate::compare::nodes::Comparison;
 use crate::compare::recover::{Plan, Refusal, Survivor};
 use crate::compare::summary::{Summary, relocated};
-use crate::event::Observer;
-use crate::model::change::Losses;
-use crate::model::remedy::ProcedureStep;
 use crate::node::NodeState;
-use crate::store::servers::{UNKNOWN_PROGRAM, copy_reconfigured_log};
-use crate::store::{Level, OpenStore, Owner, Recognised, StoreError};
 
 /// What the operator says about the cluster.
 #[derive(Clone, Copy, Default)]

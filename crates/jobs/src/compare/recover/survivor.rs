@@ -2,15 +2,16 @@
 
 use std::path::Path;
 
+use raftlog_model::remedy::{Advice, Loss, Lost, Procedure};
+use raftlog_model::{IndexRange, Server};
+use raftlog_store::servers::questions::{Kept, Means, RecoveryStep};
+use raftlog_store::servers::{self, Recovers};
+use raftlog_store::{Owner, Recognised};
+
 use crate::compare::nodes::{GroupVerdict, NodeView};
 use crate::compare::recover::choice::start_from_copy;
 use crate::compare::recover::{Peers, Plan, Recovery, Refusal};
-use crate::model::remedy::{Advice, Loss, Lost, Procedure};
-use crate::model::{IndexRange, Server};
 use crate::node::{Evidence, Log, NodeState};
-use crate::store::servers::questions::{Kept, Means, RecoveryStep};
-use crate::store::servers::{self, Recovers};
-use crate::store::{Owner, Recognised};
 
 /// The node from which a cluster is recovered.
 pub struct Survivor<'s> {
@@ -288,7 +289,6 @@ fn by_person(say: &str) -> RecoveryStep {
 
 fn in_words(RecoveryStep { say, means, .. }: &RecoveryStep) -> String {
     match means {
-        Means::Command(command) => format!("{say}: {command}"),
         Means::Write(_) => format!("{say}: --write does this for you"),
         Means::CopyLog(_) => format!("{say}: --copy-log does this for you"),
         _ => say.clone(),

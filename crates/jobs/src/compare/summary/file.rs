@@ -12,10 +12,12 @@ mod order;
 mod state;
 mod text;
 
-use crate::store::journal::GroupEnd;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{Code, GroupId, LogId, LogIndex, Term};
+use raftlog_store::LogOrigin;
+use raftlog_store::journal::GroupEnd;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,9 +25,7 @@ use crate::compare::summary::Summary;
 use crate::compare::summary::file::node::NodeNote;
 use crate::compare::summary::file::order::OrderNote;
 use crate::compare::summary::file::state::StateNote;
-use crate::model::{Code, GroupId, LogId, LogIndex, Term};
 use crate::node::application::Application;
-use crate::store::LogOrigin;
 
 const VERSION: u64 = 1;
 /// A larger file is no summary.

@@ -6,6 +6,14 @@ mod file;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use raftlog_model::event::{EntryCount, Meter, Observer, Phase};
+use raftlog_model::remedy::Wording;
+use raftlog_model::{Findings, GroupId, IndexRange};
+use raftlog_store::journal::GroupEnd;
+use raftlog_store::open::memberships;
+use raftlog_store::redb::has_known_terms;
+use raftlog_store::{Format, Input, Level, LogOrigin, Recognised, Store};
+use raftlog_vfs::{FileKind, Fs, OpenMode};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::archive::Sha256;
@@ -15,15 +23,7 @@ use crate::compare::group::Side;
 use crate::compare::nodes::Compared;
 use crate::compare::outline::{Outline, Outliner, marks};
 use crate::compare::side_by_side::read_side_by_side;
-use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::remedy::Wording;
-use crate::model::{Findings, GroupId, IndexRange};
 use crate::node::{Log, NodeState};
-use crate::store::journal::GroupEnd;
-use crate::store::open::memberships;
-use crate::store::redb::has_known_terms;
-use crate::store::{Format, Input, Level, LogOrigin, Recognised, Store};
-use crate::vfs::{FileKind, Fs, OpenMode};
 
 pub use file::NoSummary;
 #[doc(hidden)]
@@ -140,6 +140,8 @@ impl Likeness {
 }
 
 impl Summary {
+    /// So many bytes show whether a file is a summary.
+    pub(crate) const HEAD_BYTES: usize = 32 << 10;
     /// The summary of a node whose log could not be opened, and why.
     pub fn of_unopened(host: String, path: PathBuf, made_unix_s: u64, why: String) -> Summary {
         Summary {

@@ -5,9 +5,10 @@
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use raftlog_model::{Entry, GroupId, IndexRange, LogIndex, Term};
+use raftlog_store::{HeadPiece, Store};
+
 use crate::inspect::{Error, fault_or_error};
-use crate::model::{Entry, GroupId, IndexRange, LogIndex, Term};
-use crate::store::{HeadPiece, Store};
 
 /// Maximum number of [`Run`]s that are remembered. If there are more, the newest ones are kept. A
 /// log has about one run for each leader.

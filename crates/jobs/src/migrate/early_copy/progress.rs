@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 
-use crate::event::{Event, Observer, Phase};
+use raftlog_model::event::{Event, Observer, Phase};
 
 pub(super) struct ShownAsCopying<'o> {
     observer: &'o mut dyn Observer,

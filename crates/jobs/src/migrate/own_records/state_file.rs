@@ -5,20 +5,21 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{GroupId, LogState};
+use raftlog_store::Input;
+use raftlog_store::embedded::Instructions;
+use raftlog_store::open::app_files::{AppFiles, has_no_rows, why_outdated};
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::redb::described::own_records::OwnRollback;
+use raftlog_store::redb::other_tables::{
+    StateFile, Whereabouts, applied, was_split_empty, whereabouts,
+};
+use raftlog_vfs::{Fs, parent_of};
+
 use super::plan_rollback;
 use crate::migrate::loss::ExplainedLoss;
 use crate::migrate::state_machine::why_missing;
 use crate::migrate::{LossName, Request, Source};
-use crate::model::{GroupId, LogState};
-use crate::store::Input;
-use crate::store::embedded::Instructions;
-use crate::store::open::app_files::{AppFiles, has_no_rows, why_outdated};
-use crate::store::redb::described::LogLayout;
-use crate::store::redb::described::own_records::OwnRollback;
-use crate::store::redb::other_tables::{
-    StateFile, Whereabouts, applied, was_split_empty, whereabouts,
-};
-use crate::vfs::{Fs, parent_of};
 
 /// What is lost if the rollback takes the other tables from `file`.
 pub(super) fn loss_with_file(

@@ -9,23 +9,24 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::migrate::resolve::resolve_options;
-use crate::migrate::rollback::trial;
-use crate::migrate::{RealTargets, Request, Source, layout_file, rollback};
-use crate::model::remedy::{Loss, Procedure, Remedy};
-use crate::model::{Code, Finding, Findings, GroupId, Severity};
-use crate::store::codec::ValueCodec;
-use crate::store::embedded::{
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{Code, Finding, Findings, GroupId, Severity};
+use raftlog_store::codec::ValueCodec;
+use raftlog_store::embedded::{
     Declarations, Forecast, Instructions, Marks, Obstacle, Onset, Question, Rollback,
     RollbackRoute, obstacle_to_adapter,
 };
-use crate::store::open::app_files::states_of;
-use crate::store::open::interrupted_import::refuse_change;
-use crate::store::redb::RedbStore;
-use crate::store::redb::described::own_records::state_with_own_records;
-use crate::store::redb::other_tables::{StateFile, StateKeys};
-use crate::store::{Format, Input, LogSource, SinkOptions, Store, StoreError};
-use crate::vfs::Fs;
+use raftlog_store::open::app_files::states_of;
+use raftlog_store::open::interrupted_import::refuse_change;
+use raftlog_store::redb::RedbStore;
+use raftlog_store::redb::described::own_records::state_with_own_records;
+use raftlog_store::redb::other_tables::{StateFile, StateKeys};
+use raftlog_store::{Format, Input, LogSource, SinkOptions, Store, StoreError};
+use raftlog_vfs::Fs;
+
+use crate::migrate::resolve::resolve_options;
+use crate::migrate::rollback::{self, trial};
+use crate::migrate::{RealTargets, Request, Source, layout_file};
 
 /// The forecast for the `chosen` group of a redb log, or for all its groups.
 pub(super) fn before_conversion(

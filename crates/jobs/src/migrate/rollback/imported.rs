@@ -4,19 +4,20 @@
 //! at the import. Its layout is used if it has no guess, and if the FastLog confirms it. The rollback asks about
 //! a record that this store lacks. A node that has joined on FastLog has no such store, and needs the layout of another.
 
+use raftlog_model::{GroupId, LogIndex, LogState, StableValue};
+use raftlog_store::codec::ValueCodec;
+use raftlog_store::embedded::{
+    Declarations, GroupLayout, Instructions, Obstacle, RedbPlace, Rollback, is_new_group,
+};
+use raftlog_store::open::app_files::{has_moved_on, states_of};
+use raftlog_store::redb::RedbStore;
+use raftlog_store::redb::described::LogLayout;
+use raftlog_store::{Input, LogSource, RedbSchema, SinkOptions, Store};
+use raftlog_vfs::Fs;
+
 use crate::migrate::rollback::forecast::before_conversion;
 use crate::migrate::unconfirmed::{contradiction, imported_store, other_encoding, redb_log_at};
 use crate::migrate::{Request, Source, layout_file};
-use crate::model::{GroupId, LogIndex, LogState, StableValue};
-use crate::store::codec::ValueCodec;
-use crate::store::embedded::{
-    Declarations, GroupLayout, Instructions, Obstacle, RedbPlace, Rollback, is_new_group,
-};
-use crate::store::open::app_files::{has_moved_on, states_of};
-use crate::store::redb::RedbStore;
-use crate::store::redb::described::LogLayout;
-use crate::store::{Input, LogSource, RedbSchema, SinkOptions, Store};
-use crate::vfs::Fs;
 
 /// From this index on, an entry in bincode 2 cannot pass for one in postcard.
 const FIRST_DISTINCT_INDEX: LogIndex = LogIndex(251);

@@ -6,17 +6,18 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::migrate::loss::ExplainedLoss;
-use crate::migrate::{Error, LossName, OtherTables, Request, own_records};
-use crate::store::embedded::StoreKind;
-use crate::store::open::app_files::{
+use raftlog_store::embedded::StoreKind;
+use raftlog_store::open::app_files::{
     AppFiles, continues_state, file_format, has_other_data, is_damaged_redb, is_same_place,
     kind_of_store, states_of, why_outdated,
 };
-use crate::store::target::Target;
-use crate::store::target::placeholder::Placeholder;
-use crate::store::{Format, Input, Store, StoreError};
-use crate::vfs::Fs;
+use raftlog_store::target::Target;
+use raftlog_store::target::placeholder::Placeholder;
+use raftlog_store::{Format, Input, Store, StoreError};
+use raftlog_vfs::Fs;
+
+use crate::migrate::loss::ExplainedLoss;
+use crate::migrate::{Error, LossName, OtherTables, Request, own_records};
 
 /// The file of the state machine that a rollback merges unless it is told otherwise: the recorded one, if it
 /// exists and is known to be this node's.

@@ -5,16 +5,17 @@
 
 use std::sync::Arc;
 
-use crate::event::Unobserved;
+use raftlog_model::LogState;
+use raftlog_model::event::Unobserved;
+use raftlog_store::embedded::{Forecast, Obstacle, RollbackRoute};
+use raftlog_store::target::Target;
+use raftlog_store::{Format, Input, StoreError, with_suffix};
+
 use crate::migrate::resolve::sink_options;
 use crate::migrate::state_machine::record_whereabouts;
 use crate::migrate::{
     Destined, Error, LossName, Options, RealTargets, Request, Source, Task, rollback,
 };
-use crate::model::LogState;
-use crate::store::embedded::{Forecast, Obstacle, RollbackRoute};
-use crate::store::target::Target;
-use crate::store::{Format, Input, StoreError, with_suffix};
 
 /// Why the rollback that `request` asks for would be refused now, on the node of the `opened` FastLog.
 pub(super) fn in_node(

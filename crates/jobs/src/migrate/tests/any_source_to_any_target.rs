@@ -2,9 +2,9 @@
 //! (planning, copying and comparing) agree on what the target can hold.
 
 use proptest::prelude::*;
+use raftlog_model::{AppendInstant, AppendTime, ByteOrder, TimeForm, Zone};
 
 use super::*;
-use crate::model::{AppendInstant, AppendTime, ByteOrder, TimeForm, Zone};
 
 fn bytes() -> impl Strategy<Value = SharedBytes> {
     proptest::collection::vec(any::<u8>(), 0..4).prop_map(SharedBytes::from)
@@ -45,7 +45,7 @@ fn entries() -> impl Strategy<Value = Vec<Entry>> {
             term += term_step;
             let mut new = entry(index, term);
             (new.kind, new.payload) = (EntryKind::ALL[kind], payload);
-            new.extra = crate::model::EntryExtra { extensions, appended_at, note };
+            new.extra = raftlog_model::EntryExtra { extensions, appended_at, note };
             new
         };
         all.into_iter().map(next).collect()
@@ -139,7 +139,7 @@ proptest! {
                 let (state, log) = &source.groups[&GroupId::Unnamed];
                 let written = test.written();
                 let (written_state, written_log) = &written.groups[&GroupId::Unnamed];
-                let mut fields = crate::model::EntryFields::EXACT;
+                let mut fields = raftlog_model::EntryFields::EXACT;
                 fields.nil_payload = target.holds.nil_payload;
                 fields.appended_at = target.holds.appended_at;
                 // The source's encoding of a time survives only in a target that holds notes.

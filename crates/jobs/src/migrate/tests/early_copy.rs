@@ -1,10 +1,11 @@
 //! The early copy is used only if it has what the plan has counted.
 
+use raftlog_model::AsEntryRef;
+use raftlog_store::EntryBatch;
+
 use super::*;
 use crate::migrate::early_copy::EarlyCopy;
 use crate::migrate::group::Group;
-use crate::model::AsEntryRef;
-use crate::store::EntryBatch;
 
 /// Plans the entries 1 to 3, and offers only those with these indexes to the early copy.
 fn is_confirmed(offered: &[u64]) -> bool {

@@ -1,8 +1,9 @@
 //! Tests the check for free disk space, which must give the same result in dry and real runs.
 
+use raftlog_vfs::full::FullDisk;
+use raftlog_vfs::sim::{Profile as CrashProfile, SimFs};
+
 use super::*;
-use crate::vfs::full::FullDisk;
-use crate::vfs::sim::{Profile as CrashProfile, SimFs};
 
 const DRY_RUN: bool = true;
 const REAL_RUN: bool = false;

@@ -105,7 +105,7 @@ impl LogSink for MemorySink {
         let mut batches = self.batches.lock().expect("no thread panicked");
         if self.batches_max.is_some_and(|max| batches.len() >= max) {
             let full = std::io::ErrorKind::StorageFull.into();
-            return Err(crate::model::IoError::new("write", self.target.partial(), full).into());
+            return Err(raftlog_model::IoError::new("write", self.target.partial(), full).into());
         }
         batches.push(batch.len());
         drop(batches);
@@ -115,7 +115,7 @@ impl LogSink for MemorySink {
         Ok(())
     }
 
-    fn seal(mut self: Box<Self>) -> Result<crate::store::target::Sealed, StoreError> {
+    fn seal(mut self: Box<Self>) -> Result<raftlog_store::target::Sealed, StoreError> {
         self.sealed = true;
         Ok(self.target.clone().sealed(1, "partial".len() as u64))
     }

@@ -141,7 +141,7 @@ fn an_unreadable_entry_is_never_left_out_even_if_its_fault_is_only_a_warning() {
     let test = test_migration(&MINIMAL_PROFILE);
     let mut store = sound_log();
     let fault = Finding::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
-    let warning = fault.as_severity(crate::model::Severity::Warning);
+    let warning = fault.as_severity(raftlog_model::Severity::Warning);
     store.group(&GroupId::Unnamed).1[2] = Err(Box::new(warning));
     let result = test.run(&store);
     assert!(matches!(result, Err(Error::Store(StoreError::Fault(_)))), "{result:?}");

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::GroupId;
+use raftlog_model::GroupId;
+
 use crate::node::{Evidence, Log, NodeState, is_placeholder};
 
 /// Ids are wrong if more than one replica in this many is up to date although its group does not list it.

@@ -1,12 +1,13 @@
 //! The members that an application's log stores beside its entries.
 
+use raftlog_model::{Dialect, Entry, EntryKind, LogId, LogIndex, LogState, Term};
+use raftlog_store::embedded::{EntryForm, PurgedMembership, StoredConfState};
+use raftlog_store::servers::same_servers;
+use raftlog_store::snapshots::etcd;
+
 use crate::decode::{self, IdNotation, JointStep};
-use crate::model::{Dialect, Entry, EntryKind, LogId, LogIndex, LogState, Term};
 use crate::node::Membership;
 use crate::node::membership::{Members, MembershipReader, voters};
-use crate::store::embedded::{EntryForm, PurgedMembership, StoredConfState};
-use crate::store::servers::same_servers;
-use crate::store::snapshots::etcd;
 
 /// The membership that the adapter for openraft has kept at a purge.
 pub(super) fn purged(state: &LogState) -> Option<Membership> {

@@ -16,8 +16,14 @@ mod state;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{EntryFields, GroupId, IndexRange, LogIndex};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{EntryFields, GroupId, IndexRange, LogIndex};
+use raftlog_store::StoreError;
+use raftlog_store::salvage::{Salvage, Salvaged, StateOrigin};
+use raftlog_store::servers::EntryCheck;
+use raftlog_store::snapshots::Proven;
+use raftlog_store::target::CHANGES_FOLDER;
+
 use crate::node::is_placeholder;
 use crate::repair::bases::completed::group::Completed;
 use crate::repair::bases::placing::place_all;
@@ -28,11 +34,6 @@ use crate::repair::bases::tail::End;
 use crate::repair::bases::{BaseUse, Bases, Coverage, OpenBase, Source, Unused, UnusedKind};
 use crate::repair::revised::Revised;
 use crate::repair::{Error, HOLES_MAX, Job, zeros};
-use crate::store::StoreError;
-use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
-use crate::store::servers::EntryCheck;
-use crate::store::snapshots::Proven;
-use crate::store::target::CHANGES_FOLDER;
 
 /// If a name is lost, a group is compared with at most this many groups of one base.
 const NAMELESS_MAX: usize = 32;

@@ -8,9 +8,10 @@
 //! have cast a lost vote, if the bases disagree about the last entries, or if a redb file may have
 //! lost a table.
 
+use raftlog_store::Format;
+use raftlog_store::servers::Voters;
+
 use crate::repair::{Account, Repair};
-use crate::store::Format;
-use crate::store::servers::Voters;
 
 /// A single other log may just as well be an old copy of the node.
 const PEERS_MIN: u64 = 2;

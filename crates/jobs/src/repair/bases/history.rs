@@ -17,11 +17,12 @@
 
 use std::cmp::Reverse;
 
-use crate::model::LogIndex;
+use raftlog_model::LogIndex;
+use raftlog_store::servers::Soundness;
+
 use crate::repair::bases::replica::OWN;
 use crate::repair::bases::table::Table;
 use crate::repair::bases::{Unused, UnusedKind};
-use crate::store::servers::Soundness;
 
 /// If more entries than this differ, the cause is not damage. Visibly broken entries do not count.
 const SUSPECTS_MAX: u64 = 8;

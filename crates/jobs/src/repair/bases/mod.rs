@@ -36,12 +36,12 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::model::{GroupId, LogState};
-use crate::store::embedded::GroupLayout;
-use crate::store::redb::described::RecordedLayout;
-use crate::store::salvage::{Remnant, Salvage, Salvaged};
-use crate::store::{Format, RedbSchema, Store, StoreError};
-use crate::vfs::Fs;
+use raftlog_model::{GroupId, LogState};
+use raftlog_store::embedded::GroupLayout;
+use raftlog_store::redb::described::RecordedLayout;
+use raftlog_store::salvage::{Remnant, Salvage, Salvaged};
+use raftlog_store::{Format, RedbSchema, Store, StoreError};
+use raftlog_vfs::Fs;
 
 pub(crate) use coverage::Coverage;
 pub(crate) use opening::Opening;

@@ -7,15 +7,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftlog_model::event::Observer;
+use raftlog_store::{
+    DamagedStore, Format, Found, OpenError, OpenOptions, OpenStore, RedbSchema, StoreError,
+};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::backup;
-use crate::event::Observer;
 use crate::node::watching;
 use crate::repair::bases::{Base, BaseReader, Bases, OpenBase, Source, Unused, UnusedKind};
 use crate::source::{NamedSource, Unpacked};
-use crate::store::{
-    DamagedStore, Format, Found, OpenError, OpenOptions, OpenStore, RedbSchema, StoreError,
-};
-use crate::vfs::{Clock, Fs};
 
 /// Opens a damaged store together with its bases.
 #[derive(Clone, Copy)]

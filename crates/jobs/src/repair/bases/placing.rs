@@ -7,12 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlog_model::event::{Meter, Observer};
+use raftlog_model::{Entry, EntryKind, IndexRange, LogIndex};
+use raftlog_store::{Located, StoreError};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use crate::event::{Meter, Observer};
-use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::repair::bases::replica::Replica;
-use crate::store::{Located, StoreError};
 
 /// At most this many of the unplaced commands are searched for.
 const SAMPLE_ENTRIES: usize = 1_024;

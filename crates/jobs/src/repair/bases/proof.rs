@@ -17,11 +17,12 @@
 //!    base.
 //! 5. Every replica with that leader gets the trust of the row. Those with another leader lose theirs.
 
-use crate::model::{IndexRange, LogIndex, Term};
+use raftlog_model::{IndexRange, LogIndex, Term};
+use raftlog_store::open::terms_may_fall;
+use raftlog_store::servers::Soundness;
+
 use crate::repair::bases::replica::OWN;
 use crate::repair::bases::table::{Cell, Leader, Row, Table};
-use crate::store::open::terms_may_fall;
-use crate::store::servers::Soundness;
 
 /// How well entries are known to belong to the node's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

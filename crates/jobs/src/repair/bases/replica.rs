@@ -6,18 +6,19 @@
 
 use std::collections::BTreeSet;
 
+use raftlog_model::{Dialect, GroupId, IndexRange, LogId, LogIndex};
+use raftlog_store::embedded::Marks;
+use raftlog_store::salvage::Remnant;
+use raftlog_store::servers::{EntryCheck, Soundness, is_hashicorp_log};
+use raftlog_store::{Entries, Format, Located, StoreError};
+use raftlog_vfs::Fs;
+
 use crate::decode::order::is_encoded_by_each_node;
-use crate::model::{Dialect, GroupId, IndexRange, LogId, LogIndex};
 use crate::node::MembershipReader;
 use crate::repair::bases::Source;
 use crate::repair::bases::placing::Placement;
 use crate::repair::ranges::IndexSet;
 use crate::repair::zeros;
-use crate::store::embedded::Marks;
-use crate::store::salvage::Remnant;
-use crate::store::servers::{EntryCheck, Soundness, is_hashicorp_log};
-use crate::store::{Entries, Format, Located, StoreError};
-use crate::vfs::Fs;
 
 /// The position of the node among the replicas. The bases follow it.
 pub(super) const OWN: usize = 0;

@@ -3,10 +3,10 @@
 use std::fmt::Display;
 use std::path::Path;
 
+use raftlog_model::{GroupId, IndexRange, LogIndex};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{GroupId, IndexRange, LogIndex};
 use crate::repair::HOLES_MAX;
 
 /// What one base has contributed to the new log.

@@ -1,14 +1,15 @@
 //! Runs a repair with bases: first with the bytes of a copy of the same files, and then, if that
 //! is not enough, with the entries of all bases.
 
-use crate::event::Observer;
+use raftlog_model::event::Observer;
+use raftlog_store::servers::{EntryCheck, Voters};
+use raftlog_store::{Level, OpenOptions, OpenStore, unwatched};
+
 use crate::node::check_snapshots;
 use crate::repair::bases::completed::{Completion, Role};
 use crate::repair::bases::same_log::Restored;
 use crate::repair::bases::{BaseUse, Bases, Unused, UnusedKind};
 use crate::repair::{Error, Job, Repaired, Request, zeros};
-use crate::store::servers::{EntryCheck, Voters};
-use crate::store::{Level, OpenOptions, OpenStore, unwatched};
 
 impl Request<'_> {
     pub(in crate::repair) fn run_with(

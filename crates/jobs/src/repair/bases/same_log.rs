@@ -8,15 +8,16 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::event::{Meter, Observer, Phase};
-use crate::model::{Code, IndexRange, Place};
+use raftlog_model::event::{Meter, Observer, Phase};
+use raftlog_model::{Code, IndexRange, Place};
+use raftlog_store::salvage::{Salvage, StateOrigin};
+use raftlog_store::{DamagedStore, OpenOptions, StoreError};
+use raftlog_vfs::overlay::Overlay;
+use raftlog_vfs::{Fs, OpenMode, read_exact_at};
+
 use crate::node::watching;
 use crate::repair::bases::{BaseUse, Bases, OpenBase};
 use crate::repair::{Error, Job};
-use crate::store::salvage::{Salvage, StateOrigin};
-use crate::store::{DamagedStore, OpenOptions, StoreError};
-use crate::vfs::overlay::Overlay;
-use crate::vfs::{Fs, OpenMode, read_exact_at};
 
 /// The replacements are kept in memory. With more damage, only entries are taken from the bases.
 const RESTORED_BYTES_MAX: u64 = 16 << 20;

@@ -7,19 +7,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::decode::order::Digests;
-use crate::event::{Meter, Observer};
-use crate::model::{
+use raftlog_model::event::{Meter, Observer};
+use raftlog_model::{
     Candidate, Dialect, Entry, EntryKind, IndexRange, LogId, LogIndex, Term, TimeForm,
 };
+use raftlog_store::embedded::GroupLayout;
+use raftlog_store::relation::has_same_contents;
+use raftlog_store::servers::{EntryCheck, Soundness};
+use raftlog_store::{Entries, Located, StoreError};
+
+use crate::decode::order::Digests;
 use crate::node::MembershipReader;
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::{Unused, UnusedKind};
 use crate::repair::ranges::{IndexSet, between};
-use crate::store::embedded::GroupLayout;
-use crate::store::relation::has_same_contents;
-use crate::store::servers::{EntryCheck, Soundness};
-use crate::store::{Entries, Located, StoreError};
 
 /// Limits the table to about 20 MiB.
 const CELLS_MAX: usize = 250_000;

@@ -18,13 +18,14 @@
 
 use std::cmp::Reverse;
 
-use crate::model::{Code, LogIndex, Term};
+use raftlog_model::{Code, LogIndex, Term};
+use raftlog_store::Format;
+use raftlog_store::salvage::StateOrigin;
+use raftlog_store::servers::is_hashicorp_log;
+
 use crate::repair::bases::proof::{self, Anchor, Piece};
 use crate::repair::bases::replica::{OWN, Replica};
 use crate::repair::bases::table::Table;
-use crate::store::Format;
-use crate::store::salvage::StateOrigin;
-use crate::store::servers::is_hashicorp_log;
 
 /// What the node's files say about the end of its log.
 pub(super) struct End {

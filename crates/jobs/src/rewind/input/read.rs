@@ -12,21 +12,22 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Files, Input, Kind, Opening, State};
-use crate::backup::{self, Foreign, Innermost};
-use crate::event::Observer;
-use crate::model::{
+use raftlog_model::event::Observer;
+use raftlog_model::{
     Code, EntryKind, Finding, GroupId, HeadRun, IndexRange, LogIndex, LogState, Severity,
 };
+use raftlog_store::etcd_wal::{SavedStore, snapshot_beyond_log};
+use raftlog_store::servers::{EntryCheck, SavedForm};
+use raftlog_store::{HeadPiece, Level, OpenStore, Snapshots, StoreError};
+use raftlog_vfs::{Clock, Fs, parent_of};
+
+use super::{Files, Input, Kind, Opening, State};
+use crate::backup::{self, Foreign, Innermost};
 use crate::node::{NodeState, check_snapshots, watching};
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::{Error, Refusal, saved};
 use crate::source::{NamedSource, Unpacked};
-use crate::store::etcd_wal::{SavedStore, snapshot_beyond_log};
-use crate::store::servers::{EntryCheck, SavedForm};
-use crate::store::{HeadPiece, Level, OpenStore, Snapshots, StoreError};
-use crate::vfs::{Clock, Fs, parent_of};
 
 /// If a log has more parts than this, only the newest parts are used.
 const PARTS_MAX: usize = 1_000;

@@ -2,9 +2,10 @@
 //! (the directory `wal`). A setting selects the format. The programs differ in what they do if both
 //! logs exist.
 
+use raftlog_model::TimeForm;
+use raftlog_store::servers::services::{CONSUL, NOMAD, VAULT};
+
 use super::{Procedure, ServerLog};
-use crate::model::TimeForm;
-use crate::store::servers::services::{CONSUL, NOMAD, VAULT};
 
 const LOSSES: &str = "\
 nothing, unless a restored snapshot has left a hole in the log. raft-wal cannot store holes, so the

@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::runbook::places::is_fastlog;
+use raftlog_store::journal::resolved;
+use raftlog_store::open::app_files::{has_own_writes, is_same_place};
+use raftlog_store::redb::placeholder;
+use raftlog_store::{Input, OpenError, OpenStore};
+use raftlog_vfs::{FileKind, Fs, parent_of};
 
-use crate::store::journal::resolved;
-use crate::store::open::app_files::{has_own_writes, is_same_place};
-use crate::store::redb::placeholder;
-use crate::store::{Input, OpenError, OpenStore};
-use crate::vfs::{FileKind, Fs, parent_of};
+use crate::runbook::places::is_fastlog;
 
 /// A FastLog other than `new_log` that may have later writes than the redb file `log`. It is searched
 /// beside that file and in `data_dir`.

@@ -4,15 +4,16 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::remedy::Advice;
+use raftlog_store::Found;
+use raftlog_store::open::recognise;
+use raftlog_vfs::Fs;
+
 use super::Check;
 use crate::backup::procedures::repack_as_file;
 use crate::backup::{self, Checked, Foreign, Innermost};
-use crate::model::remedy::Advice;
-use crate::store::Found;
-use crate::store::open::recognise;
 use crate::verify::procedures::unpacking;
 use crate::verify::{Problem, Report};
-use crate::vfs::Fs;
 
 impl Check<'_> {
     /// Checks the innermost archive. If that holds a data directory, checks the node in it too.

@@ -9,10 +9,12 @@ mod store;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::event::Observer;
-use crate::store::{Found, OpenError, StoreError};
+use raftlog_model::event::Observer;
+use raftlog_store::{Found, OpenError, StoreError};
+use raftlog_vfs::{Clock, Fs};
+
 use crate::verify::{Error, Problem, Report, Request, Start, verify_state_file};
-use crate::vfs::{Clock, Fs};
+
 pub(super) use archive::holds_directory;
 
 /// The check of one path.

@@ -2,26 +2,27 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::event::Event;
+use raftlog_model::remedy::{Loss, Procedure};
+use raftlog_model::{AppendInstant, Code, Finding, IndexRange, LogIndex, Remedy, Severity};
+use raftlog_store::embedded::{Boundaries, obstacle_to_adapter};
+use raftlog_store::open::app_files::{has_run, states_of};
+use raftlog_store::open::{Opener, check_missing_fastlog, check_old_log, snapshot_folders};
+use raftlog_store::redb::described::own_records::has_own_records;
+use raftlog_store::servers::Advisor;
+use raftlog_store::{Format, Found, Input, Level, OpenError, OpenStore, place_of};
+use raftlog_vfs::Fs;
+
 use super::Check;
 use crate::backup::uncovered::is_uncovered;
-use crate::event::Event;
 use crate::migrate::{RealTargets, is_rollback_ready, notes_about_unknown_rows};
-use crate::model::remedy::{Loss, Procedure};
-use crate::model::{AppendInstant, Code, Finding, IndexRange, LogIndex, Remedy, Severity};
 use crate::node::{Log, NodeState, lock_note, watching};
 use crate::source::Running;
-use crate::state_store::LiveCopy;
-use crate::store::embedded::{Boundaries, obstacle_to_adapter};
-use crate::store::open::app_files::{has_run, states_of};
-use crate::store::open::{Opener, check_missing_fastlog, check_old_log, snapshot_folders};
-use crate::store::redb::described::own_records::has_own_records;
-use crate::store::servers::Advisor;
-use crate::store::{Format, Found, Input, Level, OpenError, OpenStore, place_of};
+use crate::state_store::{self, LiveCopy};
 use crate::verify::{
     Answer, Error, Location, Outcome, Problem, Report, Sizes, Start, access, read,
 };
-use crate::vfs::Fs;
-use crate::{backup, compact, imported_store, state_store};
+use crate::{backup, compact, imported_store};
 
 impl Check<'_> {
     /// Checks the log and the other files of its node, and predicts whether the server will start.

@@ -4,14 +4,15 @@
 //! remedies. It has the mildest remedy of the doubts that decide the answer, and then the remedies that
 //! this one cannot replace: those that fix other files of the node and lose nothing.
 
+use raftlog_model::Findings;
+use raftlog_model::remedy::{Advice, Loss, Remedy};
+use raftlog_store::Owner;
+use raftlog_store::servers::questions::Effect;
+use raftlog_store::snapshots::{corrects_state, ends_mix_up};
+
 use super::doubts::Doubt;
 use super::{Answer, Start};
-use crate::model::Findings;
-use crate::model::remedy::{Advice, Loss, Remedy};
 use crate::node::NodeState;
-use crate::store::Owner;
-use crate::store::servers::questions::Effect;
-use crate::store::snapshots::{corrects_state, ends_mix_up};
 use crate::verify::access;
 
 /// How drastic a remedy is, from the mildest to the most drastic.

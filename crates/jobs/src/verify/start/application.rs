@@ -2,13 +2,14 @@
 //!
 //! The answer is never yes, because raftlog does not know what else the application needs.
 
+use raftlog_model::{Code, Finding};
+use raftlog_store::Recognised;
+use raftlog_store::servers::libraries::prevents_start;
+use raftlog_vfs::Fs;
+
 use super::machine::{Location, full_disk};
 use super::{Answer, Start};
-use crate::model::{Code, Finding};
 use crate::node::NodeState;
-use crate::store::Recognised;
-use crate::store::servers::libraries::prevents_start;
-use crate::vfs::Fs;
 
 impl Start {
     /// The answer is no if the library is certain to refuse the log, and otherwise unknown.

@@ -2,17 +2,18 @@
 
 use std::path::Path;
 
+use raftlog_model::remedy::{Advice, Remedy};
+use raftlog_model::{Code, Finding, Findings};
+use raftlog_store::servers::is_uuid;
+use raftlog_store::servers::questions::{Case, Effect, Outlook};
+use raftlog_store::snapshots::{ends_mix_up, mixed_up_path};
+use raftlog_store::{Format, Owner, Recognised};
+use raftlog_vfs::Fs;
+
 use super::advice::is_chown;
 use super::machine::{self, Location};
 use super::{Cause, reason_of};
-use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Code, Finding, Findings};
 use crate::node::{LOST_ID, Log, NodeState};
-use crate::store::servers::is_uuid;
-use crate::store::servers::questions::{Case, Effect, Outlook};
-use crate::store::snapshots::{ends_mix_up, mixed_up_path};
-use crate::store::{Format, Owner, Recognised};
-use crate::vfs::Fs;
 
 /// One thing that speaks against a start.
 pub(super) struct Doubt {

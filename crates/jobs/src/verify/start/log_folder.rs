@@ -11,10 +11,11 @@
 
 use std::path::Path;
 
+use raftlog_store::Recognised;
+use raftlog_store::node_files::log_folder;
+use raftlog_vfs::{Fs, parent_of};
+
 use super::{Answer, Start};
-use crate::store::Recognised;
-use crate::store::node_files::log_folder;
-use crate::vfs::{Fs, parent_of};
 
 const UNCHECKED_PLACE: &str = "whether the server looks for its log in this folder";
 

@@ -1,13 +1,14 @@
 //! The doubts that come from the machine rather than from the node's files: free space and the date.
 
+use raftlog_model::remedy::{Advice, Loss, Procedure};
+use raftlog_store::servers::libraries::needs_free_bytes;
+use raftlog_store::servers::questions::Effect;
+use raftlog_store::servers::space::unfinished_snapshots;
+use raftlog_store::{Owner, Recognised};
+use raftlog_vfs::Fs;
+
 use super::doubts::Doubt;
 use super::known_server;
-use crate::model::remedy::{Advice, Loss, Procedure};
-use crate::store::servers::libraries::needs_free_bytes;
-use crate::store::servers::questions::Effect;
-use crate::store::servers::space::unfinished_snapshots;
-use crate::store::{Owner, Recognised};
-use crate::vfs::Fs;
 
 /// Where the files of a node are while they are checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

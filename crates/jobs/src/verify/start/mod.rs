@@ -2,7 +2,7 @@
 //! data?
 //!
 //! The answer is yes only if nothing speaks against it. Each thing that does is a [`Doubt`](doubts::Doubt), which has
-//! an [`Effect`](crate::store::servers::questions::Effect) on the start. For a node of a known server,
+//! an [`Effect`](raftlog_store::servers::questions::Effect) on the start. For a node of a known server,
 //! [`Start::of_node`] takes these steps:
 //!
 //! 1. It asks the server's module in `store::servers` for the effect of each error and warning.
@@ -27,15 +27,16 @@ mod weighing;
 
 use std::path::{Path, PathBuf};
 
+use raftlog_model::remedy::{Advice, Remedy};
+use raftlog_model::{AppendInstant, Code, Finding, LogIndex};
+use raftlog_store::{Format, Owner, Recognised};
+use raftlog_vfs::Fs;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::remedy::{Advice, Remedy};
-use crate::model::{AppendInstant, Code, Finding, LogIndex};
 use crate::node::NodeState;
-use crate::store::{Format, Owner, Recognised};
-use crate::vfs::Fs;
 use doubts::Inquiry;
+
 pub(crate) use machine::Location;
 
 const UNCHECKED_AGE: &str =

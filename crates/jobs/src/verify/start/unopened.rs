@@ -7,14 +7,15 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use raftlog_model::remedy::Advice;
+use raftlog_model::{Finding, Findings, Severity};
+use raftlog_store::servers::questions::{Case, Checkup, Effect, Outlook};
+use raftlog_store::{Level, OpenError, Owner, Recognised, Snapshots};
+use raftlog_vfs::Fs;
+
 use super::doubts::Doubt;
 use super::{Answer, Start};
-use crate::model::remedy::Advice;
-use crate::model::{Finding, Findings, Severity};
-use crate::store::servers::questions::{Case, Checkup, Effect, Outlook};
-use crate::store::{Level, OpenError, Owner, Recognised, Snapshots};
 use crate::verify::access;
-use crate::vfs::Fs;
 
 impl Start {
     /// Returns `None` if `path` is not a directory, or if the cause of `error` is not in the files of

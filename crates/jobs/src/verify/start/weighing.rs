@@ -15,11 +15,12 @@
 
 use std::path::PathBuf;
 
+use raftlog_store::servers::questions::Effect;
+use raftlog_store::{Format, Owner, Recognised};
+use raftlog_vfs::{Fs, parent_of};
+
 use super::doubts::Doubt;
 use super::{Answer, Start, advice};
-use crate::store::servers::questions::Effect;
-use crate::store::{Format, Owner, Recognised};
-use crate::vfs::{Fs, parent_of};
 
 /// No data directory shows these things. They are listed with every answer for a known server,
 /// and do not prevent a yes.

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::io::shell::quoted_path;
-use raftlog_model::IndexRange;
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Lost, Procedure, Word};
+use raftlog_model::{IndexRange, Verb};
 use raftlog_vfs::parent_of;
+
+use crate::io::shell::quoted_path;
 
 /// The name of the procedure that joins a backup with the log.
 pub const RESTORE_FILE: &str = "restore-file";
-const WITH_BACKUP: &str = " --base BACKUP";
 /// The name of the procedure that makes a cluster from a copy which is no member of any.
 pub const START_FROM_COPY: &str = "start-from-copy";
 /// The name of the procedure for data with which the next release does not start.
@@ -29,13 +29,13 @@ const RESTORE_AGAIN: &str =
 pub(super) fn from_backup_and_log(store: &Path, enough: IndexRange, loses: Loss) -> Procedure {
     let member = parent_of(parent_of(store));
     let (node, first) = (parent_of(member), enough.first());
-    let command = [Word::shell("raftlog repair "), Word::Node(node.to_owned())];
-    let command = command.into_iter().chain([Word::shell(" --in-place")]);
+    let command =
+        [Word::Raftlog(Verb::Repair), Word::Node(node.to_owned()), Word::Switch("in-place")];
     if first.0 == 0 {
         let say = "rebuild the key-value store from the log, which has every entry";
         return Procedure::new(RESTORE_FILE, loses)
             .ending(". The log has every entry, so the key-value store can be rebuilt from it")
-            .step(say, Vec::from_iter(command))
+            .step(say, command)
             .local();
     }
     let mut sentences = vec![
@@ -54,7 +54,7 @@ pub(super) fn from_backup_and_log(store: &Path, enough: IndexRange, loses: Loss)
         ],
     };
     sentences.extend(older.iter().copied().map(str::to_owned));
-    let command = Vec::from_iter(command.chain([Word::shell(WITH_BACKUP)]));
+    let command = [&command[..], &[Word::Flag("base"), Word::Blank("BACKUP")]].concat();
     Procedure::sentences(RESTORE_FILE, loses, sentences).step("Rebuild the member", command).local()
 }
 

@@ -2,9 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::containers::rocksdb::CURRENT;
+use raftlog_model::Verb;
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+
+use crate::containers::rocksdb::CURRENT;
 
 /// Writes the name of this MANIFEST into the file `CURRENT` beside it.
 pub(crate) fn write_current(manifest: &Path) -> Remedy {
@@ -24,7 +26,7 @@ pub(super) fn is_text_log(file: &Path) -> bool {
 /// Deletes the text logs among the `files` of `dir`, which no server reads.
 pub(crate) fn delete_text_logs(dir: &Path, files: impl IntoIterator<Item = PathBuf>) -> Remedy {
     let text_logs = files.into_iter().filter(|file| is_text_log(file)).map(Action::SetAside);
-    let discard = [Word::shell("raftlog discard "), Word::Node(dir.to_owned())];
+    let discard = [Word::Raftlog(Verb::Discard), Word::Node(dir.to_owned())];
     Procedure::new("delete-text-logs", Loss::Nothing)
         .ending(": stop the server, and delete it")
         .change("stop the server, and move RocksDB's diagnostic log files aside", text_logs)

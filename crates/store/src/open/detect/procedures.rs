@@ -2,16 +2,22 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::place_of;
-use crate::journal::{Recorded, Status};
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Advice, Loss, Procedure, Remedy, Word};
-use raftlog_model::{Code, Finding};
+use raftlog_model::{Code, Finding, Verb};
+
+use crate::api::place_of;
+use crate::journal::{Recorded, Status};
 
 /// A repair finds the pages of a redb file without its header only if it is told the format.
 pub(super) fn search_as_redb(log: &Path) -> Remedy {
-    let flags = Word::shell(" --from redb --in-place");
-    let command = [Word::shell("raftlog repair "), Word::Node(log.to_owned()), flags];
+    let command = [
+        Word::Raftlog(Verb::Repair),
+        Word::Node(log.to_owned()),
+        Word::Flag("from"),
+        Word::text("redb"),
+        Word::Switch("in-place"),
+    ];
     let procedure = Procedure::new("repair", Loss::UnprovenEntries);
     procedure.step("save the entries that can be verified", command).local().into()
 }

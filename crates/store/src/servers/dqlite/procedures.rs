@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-use crate::api::Format;
-use crate::formats::dqlite::yaml::{CLUSTER, INFO};
-use crate::io::shell::quoted;
-use crate::servers::questions::{Kept, Means, RecoveryStep, RecoverySteps};
-use crate::servers::{Log, Recognised};
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 use raftlog_model::{Server, Suffrage, Term};
+
+use crate::api::Format;
+use crate::formats::dqlite::yaml::{CLUSTER, INFO};
+use crate::servers::questions::{Kept, Means, RecoveryStep, RecoverySteps};
+use crate::servers::{Log, Recognised};
 
 const OTHERS_JOIN: &str = "never start another node with its old files: it could win the election \
     with an older log. Let it join with an empty directory. To keep it as a member instead, run \
@@ -26,9 +26,9 @@ fn member_list(dir: &Path, members: &[Server]) -> (PathBuf, String) {
 }
 
 /// The command that makes the members in that file those of the log in `dir`. `own` is the node's member.
-fn reconfigure(dir: &Path, own: &Server) -> String {
+fn reconfigure(dir: &Path, own: &Server) -> Vec<Word> {
     let order = format!(".reconfigure {} {}", dir.display(), dir.join(CLUSTER).display());
-    format!("dqlite -s {} db {}", quoted(own.address.as_ref()), quoted(order.as_ref()))
+    vec![Word::Shell("dqlite -s"), Word::text(&own.address), Word::Shell("db"), Word::Text(order)]
 }
 
 /// Brings the new address of a node into its log.
@@ -49,7 +49,7 @@ pub(super) fn new_address(dir: &Path, moved: &Server, members: &[Server]) -> Rem
             "to use the new address, list it in cluster.yaml",
             [Action::Write { file, bytes: text.into() }],
         )
-        .step("then write that list to the log", [Word::Shell(reconfigure(dir, moved))])
+        .step("then write that list to the log", reconfigure(dir, moved))
         .into()
 }
 

@@ -111,10 +111,11 @@ static FACTS: Facts = Facts {
              snapshot restore member/snap/db --skip-hash-check --data-dir NEW (etcd 3.4: etcdctl)",
         ),
         after_going_back: Some(AFTER_GOING_BACK),
-        snapshot_command: Some("etcdctl snapshot save backup.snap"),
+        snapshot_command: Some("etcdctl snapshot save"),
         saved: Some(Saved {
             form: SavedForm::Database,
-            restore: |file, dir| format!("etcdutl snapshot restore {file} --data-dir {dir}"),
+            restore: "etcdutl snapshot restore",
+            directory_flag: Some("--data-dir"),
         }),
         ..Facts::NONE.operation
     },

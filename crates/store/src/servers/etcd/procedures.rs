@@ -2,14 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::release::Release;
-use crate::formats::etcd_wal::{AFTER_GOING_BACK, Alarm, LoneStore, lone_store, store_in_file};
-use crate::io::shell::{quoted, quoted_path};
-use crate::servers::etcd::v2_keys::NOT_IN_STORE;
 use raftlog_model::LogIndex;
 use raftlog_model::change::{Action, Losses};
 use raftlog_model::remedy::{Loss, Lost, Obstacle, Procedure, Remedy, Word};
 use raftlog_vfs::{Fs, parent_of};
+
+use crate::api::release::Release;
+use crate::formats::etcd_wal::{AFTER_GOING_BACK, Alarm, LoneStore, lone_store, store_in_file};
+use crate::io::shell::quoted_path;
+use crate::servers::etcd::v2_keys::NOT_IN_STORE;
 
 /// So many files are named in a message.
 const NAMES_MAX: usize = 8;
@@ -93,16 +94,19 @@ pub(crate) fn only_member(
 ) -> Remedy {
     const SUFFIX: &str = ".restored";
     let node = parent_of(parent_of(parent_of(store)));
-    let bump = bump_flags(release);
-    let begin = format!("{restore} {} --skip-hash-check{bump} --data-dir ", quoted_path(store));
+    let mut command =
+        vec![Word::Shell(restore), Word::path(store), Word::Shell("--skip-hash-check")];
+    command.extend(bump_flags(release).split_whitespace().map(Word::Shell));
+    command.extend([Word::Shell("--data-dir"), Word::Unused(node.to_owned(), SUFFIX)]);
+    if !peer.is_empty() {
+        command.extend([Word::Shell("--initial-cluster default="), Word::Glue, Word::text(peer)]);
+        command.extend([Word::Shell("--initial-advertise-peer-urls"), Word::text(peer)]);
+    }
     let if_older = match release {
         Some(Release(3, 5, _)) => WITHOUT_BUMP,
         _ => "",
     };
-    let urls = match quoted(peer.as_ref()) {
-        _ if peer.is_empty() => String::new(),
-        url => format!(" --initial-cluster default={url} --initial-advertise-peer-urls {url}"),
-    };
+
     let loss = format!("That loses the entries after {applied}");
     let mut sentences = vec![
         FROM_STORE,
@@ -111,11 +115,10 @@ pub(crate) fn only_member(
          that are missing from the store",
     ];
     sentences.extend((release < Some(Release(3, 6, 0))).then_some(NOT_IN_STORE));
-    let new = Word::Unused(node.to_owned(), SUFFIX);
     let apply =
         Word::Apply { result: node.to_owned(), suffix: Some(SUFFIX), node: node.to_owned() };
     Procedure::sentences("new-member", Loss::LaterWrites, sentences)
-        .step(if_older, [Word::Shell(begin), new, Word::Shell(urls)])
+        .step(if_older, command)
         .step(
             "check the new member, and replace the old member with it; the old member is kept",
             [apply],

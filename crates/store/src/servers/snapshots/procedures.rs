@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use raftlog_model::change::Action;
+use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::{LogIndex, Verb};
 use serde_json::json;
 
 use crate::servers::snapshots::rqlite::COPY_DATABASE;
-use raftlog_model::LogIndex;
-use raftlog_model::change::Action;
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 
 pub(super) const CORRECT_STATE: &str = "correct-state";
 pub(super) const CORRECT_CHECKSUM: &str = "correct-checksum";
@@ -140,9 +140,13 @@ pub(crate) fn start_on_damaged_state(dir: &Path, last: LogIndex, lacks: &str) ->
     );
     let cut = last.0.saturating_add(1);
     let rewind = [
-        Word::shell("raftlog rewind "),
+        Word::Raftlog(Verb::Rewind),
         Word::Node(dir.to_owned()),
-        Word::Shell(format!(" --before {cut} --base BACKUP --in-place")),
+        Word::Flag("before"),
+        Word::text(cut),
+        Word::Flag("base"),
+        Word::Blank("BACKUP"),
+        Word::Switch("in-place"),
     ];
     let restore =
         "A restore destroys every write after its backup, so restore a backup only if both fail";

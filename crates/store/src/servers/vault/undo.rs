@@ -2,8 +2,8 @@
 
 use super::deletions::deletions;
 use super::skip::independent_of;
-use crate::servers::undo::{Undo, steps};
-use raftlog_model::remedy::ProcedureStep;
+use crate::servers::undo::Undo;
+use raftlog_model::remedy::{Loss, Procedure, ProcedureStep, Word};
 
 pub(super) const UNDO: Undo = Undo {
     carried: &["node-id"],
@@ -28,32 +28,40 @@ pub(super) const UNDO: Undo = Undo {
 
 pub(in crate::servers) const OF_OPENBAO: Undo = Undo { take_back: || take_back("bao"), ..UNDO };
 
-fn take_back(program: &str) -> Vec<ProcedureStep> {
-    let (copy, cluster) = (r#"-address="${COPY:?}""#, r#"-address="${CLUSTER:?}""#);
-    let secret = format!(
-        r#"{program} kv get {copy} -format=json -field=data "${{SECRET:?}}" | {program} kv put {cluster} "${{SECRET:?}}" -"#
-    );
-    // If the secret has a field of that name, `-field=data` gives only this field.
-    let secret = format!(
-        r#"(t=$({program} kv get {copy} -format=table "${{SECRET:?}}") || exit 1; case $(printf %s "$t" | grep -c '^data  ') in 0) ;; *) echo 'it has a field called data: copy it by hand' >&2; exit 1;; esac) && {secret}"#
-    );
-    steps(&[
-        (
+fn take_back(program: &'static str) -> Vec<ProcedureStep> {
+    let program = || Word::Shell(program);
+    let one_secret = vec![
+        Word::Shell("(t=$("),
+        Word::Glue,
+        program(),
+        Word::Shell(r#"kv get -address="${COPY:?}" -format=table "${SECRET:?}") || exit 1;"#),
+        // If the secret has a field of that name, `-field=data` gives only this field.
+        Word::Shell(r#"case $(printf %s "$t" | grep -c '^data  ') in 0) ;;"#),
+        Word::Shell("*) echo 'it has a field called data: copy it by hand' >&2; exit 1;; esac) &&"),
+        program(),
+        Word::Shell(r#"kv get -address="${COPY:?}" -format=json -field=data "${SECRET:?}" |"#),
+        program(),
+        Word::Shell(r#"kv put -address="${CLUSTER:?}" "${SECRET:?}" -"#),
+    ];
+    let save = r#"operator raft snapshot save -address="${COPY:?}" back.snap"#;
+    let restore = r#"operator raft snapshot restore -address="${CLUSTER:?}" back.snap"#;
+    Procedure::new("rewind", Loss::LaterWrites)
+        .step(
             "to restore a single secret, set SECRET to its path, and enable its mount if the \
              mount no longer exists. A secret with a field named data is refused, and must be \
              copied by hand. This overwrites the secret's current value",
-            &secret,
-        ),
-        (
+            one_secret,
+        )
+        .step(
             "to roll back the whole cluster instead, save the copy's state",
-            &format!("{program} operator raft snapshot save {copy} back.snap"),
-        ),
-        ("then stop the copy, or the standbys leave the cluster", ""),
-        (
+            vec![program(), Word::Shell(save)],
+        )
+        .step("then stop the copy, or the standbys leave the cluster", Vec::new())
+        .step(
             "then restore that state. After a later rekey, add -force, and unseal with the keys \
              that were valid at the rewind point. This destroys every later write, token and \
              lease, and brings back those that were revoked since",
-            &format!("{program} operator raft snapshot restore {cluster} back.snap"),
-        ),
-    ])
+            vec![program(), Word::Shell(restore)],
+        )
+        .steps
 }

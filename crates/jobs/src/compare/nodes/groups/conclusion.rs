@@ -8,6 +8,10 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::remedy::Advice;
+use raftlog_model::{Code, Finding, Findings, GroupId, LogIndex, Severity};
+use raftlog_store::servers::Recovers;
+
 use super::Results;
 use crate::compare::group::Side;
 use crate::compare::nodes::empty_voters::ApplicationCluster;
@@ -18,10 +22,7 @@ use crate::compare::nodes::{
     Untold, UntoldKind, objections, old_leaders, procedures, unknown_members,
 };
 use crate::compare::recover;
-use crate::model::remedy::Advice;
-use crate::model::{Code, Finding, Findings, GroupId, LogIndex, Severity};
 use crate::node::advise;
-use crate::store::servers::Recovers;
 
 impl Results<'_> {
     pub(super) fn conclude(self, groups: &[GroupId], sides: Vec<Side<'_>>) -> Comparison {

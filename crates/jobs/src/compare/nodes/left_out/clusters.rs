@@ -5,8 +5,9 @@
 
 use std::cmp::Reverse;
 
+use raftlog_model::{LogIndex, Server};
+
 use super::{Readable, member_count};
-use crate::model::{LogIndex, Server};
 use crate::node::{Log, Membership, NodeState};
 
 /// The cluster with the most nodes. A tie goes to the cluster with the most members, then to the one

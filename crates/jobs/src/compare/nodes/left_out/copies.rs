@@ -9,11 +9,12 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
+use raftlog_store::Format;
+use raftlog_store::servers::has_word_for_copy;
+
 use super::{Readable, member_count, member_id};
 use crate::compare::nodes::backups;
 use crate::node::{Identity, Log, Membership, NodeState};
-use crate::store::Format;
-use crate::store::servers::has_word_for_copy;
 
 /// Why `node` counts as a copy of another node of its `cluster`. `None` if it is no copy.
 pub(super) fn reason(node: &Readable<'_>, cluster: &[Readable<'_>]) -> Option<String> {

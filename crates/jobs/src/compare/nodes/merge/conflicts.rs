@@ -9,11 +9,12 @@
 //!    record terms.
 //! 3. An entry is also `Diverged` from another node's snapshot that ends at its index with another term.
 
+use raftlog_model::{EntryKind, EntryRef, IndexRange, LogIndex, Term};
+use raftlog_store::servers::questions::Parting;
+
 use super::LogMerge;
 use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide};
 use crate::compare::side_by_side::Row;
-use crate::model::{EntryKind, EntryRef, IndexRange, LogIndex, Term};
-use crate::store::servers::questions::Parting;
 
 /// The positions of two nodes, each with the term of its entry.
 type Sides = [(usize, Term); 2];

@@ -1,8 +1,9 @@
 //! Decides in which fields entries are compared, and whether two entries are the same.
 
+use raftlog_model::{Dialect, EntryFields, EntryRef, Field, LogIndex};
+
 use crate::compare::nodes::ComparedNode;
 use crate::decode::same_meaning;
-use crate::model::{Dialect, EntryFields, EntryRef, Field, LogIndex};
 
 /// The entry fields that are compared.
 #[derive(Clone, Copy, Debug)]

@@ -1,9 +1,10 @@
 //! Lets entries that differ only in an order pass for one entry, and records those of which that is not known.
 
+use raftlog_model::{EntryRef, IndexRange};
+
 use super::LogMerge;
 use crate::compare::side_by_side::Row;
 use crate::decode::order::Digests;
-use crate::model::{EntryRef, IndexRange};
 
 impl LogMerge<'_> {
     /// The `row` in which all such entries have the payload of the first. `None` if no payload can change.

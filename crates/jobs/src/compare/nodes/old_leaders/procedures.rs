@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+
 use super::{Group, Suspect, paths, recency};
 use crate::compare::nodes::lost_commits::bare_majority;
 use crate::compare::nodes::{ComparedNode, START_IN_ORDER};
-use crate::model::remedy::{Loss, Procedure, Remedy};
 
 /// A resumed leader appends a client's write before it learns of the later term.
 const START_THE_REST: &str =

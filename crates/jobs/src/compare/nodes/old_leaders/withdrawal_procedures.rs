@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::{Code, Verb};
+use raftlog_store::Format;
+use raftlog_store::servers::questions::Objection;
+
 use super::Group;
 use crate::compare::nodes::procedures::{DELETE_AHEAD, MEND_FIRST};
 use crate::compare::nodes::subject::Origin;
 use crate::compare::nodes::{ComparedNode, START_IN_ORDER};
-use crate::model::Code;
-use crate::model::remedy::{Loss, Procedure, Remedy, Word};
-use crate::store::Format;
-use crate::store::servers::questions::Objection;
 
-const COMMAND: &str = "raftlog repair DIR --in-place --withdraw-grants";
+const COMMAND: &str = "`raftlog repair DIR --in-place --withdraw-grants`";
 
 /// If one of the `groups` is at risk, the withdrawal becomes the remedy of the `objections`. Where these have a
 /// safe start order, it is an alternative to that order.
@@ -53,7 +54,7 @@ fn nodes_with_grants<'n>(groups: &[Group<'n>]) -> Vec<ComparedNode<'n>> {
 
 fn beside(order: &Procedure) -> Procedure {
     let mut both = Procedure::new(START_IN_ORDER, Loss::Nothing).say(&format!(
-        "either keep all nodes stopped, run `{COMMAND}` on each, and compare again, or take the following steps"
+        "either keep all nodes stopped, run {COMMAND} on each, and compare again, or take the following steps"
     ));
     both.steps.extend(order.steps.iter().cloned());
     both
@@ -65,15 +66,16 @@ fn withdrawal(nodes: &[ComparedNode<'_>]) -> Procedure {
     for node in nodes {
         let path = node.path;
         if node.is_backup {
-            steps = steps.say(&format!("restore {path} into a directory DIR, and run `{COMMAND}`"));
+            steps = steps.say(&format!("restore {path} into a directory DIR, and run {COMMAND}"));
         } else if let Origin::Summary(..) = node.source {
-            steps = steps
-                .say(&format!("on the node of {path}, run `{COMMAND}`, and make a new summary"));
+            steps =
+                steps.say(&format!("on the node of {path}, run {COMMAND}, and make a new summary"));
         } else {
             let command = [
-                Word::shell("raftlog repair "),
+                Word::Raftlog(Verb::Repair),
                 Word::Node(path.into()),
-                Word::shell(" --in-place --withdraw-grants"),
+                Word::Switch("in-place"),
+                Word::Switch("withdraw-grants"),
             ];
             steps = steps.step(&format!("force an election on {path}"), command);
         }

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{Code, Finding, Findings};
+use raftlog_store::servers::questions::Objection;
+
 use super::ids::Ids;
 use super::order::{CHECK_IDS, Election, Goal, names};
 use super::{KEEP_DAMAGED_NODE, Shards, listed, listed_groups, name_of};
 use crate::compare::nodes::START_IN_ORDER;
 use crate::compare::nodes::procedures::{DELETE_AHEAD, MEND_FIRST, has_remedy, mend_first};
-use crate::model::remedy::{Loss, Procedure, Remedy};
-use crate::model::{Code, Finding, Findings};
-use crate::store::servers::questions::Objection;
 
 /// A note names at most this many groups.
 const GROUPS_NAMED_MAX: usize = 5;

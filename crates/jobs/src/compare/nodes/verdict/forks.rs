@@ -11,9 +11,10 @@
 //!    older entry would not have voted for the leader that wrote the newer entry, so that leader was
 //!    elected by a different set of members.
 
+use raftlog_model::{GroupId, LogId, LogIndex};
+
 use crate::compare::nodes::merge::{Lane, Outvoted};
 use crate::compare::nodes::{ComparedNode, NodeView};
-use crate::model::{GroupId, LogId, LogIndex};
 use crate::node::{Cluster, Log};
 
 /// The compared logs of one group.

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::{Code, FaultKind, Finding, Findings, GroupId, LogIndex, Place, StoredFinding};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::compare::summary::file::lossy;
-use crate::model::{Code, FaultKind, Finding, Findings, GroupId, LogIndex, Place, StoredFinding};
 
 /// So many findings of each code are kept.
 const FINDINGS_PER_CODE: usize = 5;

@@ -3,6 +3,10 @@
 use std::collections::BTreeMap;
 
 use data_encoding::BASE64;
+use raftlog_model::{
+    Candidate, EntryKind, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SnapshotNote,
+    Term, Vote,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -11,10 +15,6 @@ use crate::compare::summary::file::members::{
     MembersNote, MembersReader, MembersWriter, ServerNote,
 };
 use crate::compare::summary::file::{IdNote, NoSummary, id_note, id_of, invalid, number_of};
-use crate::model::{
-    Candidate, EntryKind, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SnapshotNote,
-    Term, Vote,
-};
 use crate::node::{Keys, Log};
 
 /// A first and a last index.

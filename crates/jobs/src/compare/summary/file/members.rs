@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use raftlog_model::{Server, Suffrage};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::compare::summary::file::{BYTES_MAX, IdNote, NoSummary, id_note, id_of, invalid, named};
-use crate::model::{Server, Suffrage};
 use crate::node::{Evidence, Identity, Membership, Recovery};
 
 const EVIDENCE: [(Evidence, &str); 4] = [

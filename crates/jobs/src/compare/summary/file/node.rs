@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use raftlog_model::Code;
+use raftlog_store::{Format, Owner, Recognised, StateMark};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -12,9 +14,7 @@ use crate::compare::summary::file::log::LogNote;
 use crate::compare::summary::file::members::{IdentityNote, PeersNote};
 use crate::compare::summary::file::{NoSummary, lossy, named, number_of};
 use crate::compare::summary::{Likeness, Summarized, Traits};
-use crate::model::Code;
 use crate::node::{Log, NodeState};
-use crate::store::{Format, Owner, Recognised, StateMark};
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub(super) struct NodeNote {

@@ -1,10 +1,10 @@
 //! What a summary says about the node's state database.
 
+use raftlog_store::StateMark;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::compare::summary::file::{NoSummary, invalid};
-use crate::store::StateMark;
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 pub(super) struct StateNote {

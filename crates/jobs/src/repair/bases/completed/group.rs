@@ -8,7 +8,12 @@
 //! 4. Each base is credited with the entries that it has supplied or confirmed, or gets the reason
 //!    why it was of no help.
 
-use crate::model::{Code, FaultKind, Finding, IndexRange, LogIndex, Severity};
+use raftlog_model::{Code, FaultKind, Finding, IndexRange, LogIndex, Severity};
+use raftlog_store::open::profile;
+use raftlog_store::salvage::{Salvage, Salvaged, StateOrigin, usable_run};
+use raftlog_store::servers::libraries::with_known_commit;
+use raftlog_store::{Profile, StoreError};
+
 use crate::repair::bases::completed::merge::Merge;
 use crate::repair::bases::completed::{Completion, state};
 use crate::repair::bases::proof::{Piece, Trust};
@@ -19,10 +24,6 @@ use crate::repair::bases::{BaseUse, Unused, UnusedKind};
 use crate::repair::ranges::{IndexSet, after, between};
 use crate::repair::revised::{Revised, RevisedGroup};
 use crate::repair::{HOLES_MAX, Job};
-use crate::store::open::profile;
-use crate::store::salvage::{Salvage, Salvaged, StateOrigin, usable_run};
-use crate::store::servers::libraries::with_known_commit;
-use crate::store::{Profile, StoreError};
 
 pub(super) struct Completed<'s, 't> {
     salvage: &'s dyn Salvage,

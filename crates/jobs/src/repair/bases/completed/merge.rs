@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Code, Entry, FaultKind, Finding, LogIndex, TimeForm};
+use raftlog_model::{Code, Entry, FaultKind, Finding, LogIndex, TimeForm};
+use raftlog_store::codec::convert_append_time;
+use raftlog_store::{Entries, Format, Profile, StoreError};
+
 use crate::repair::bases::proof::Piece;
 use crate::repair::bases::replica::{OWN, Reader};
 use crate::repair::bases::table::Table;
-use crate::store::codec::convert_append_time;
-use crate::store::{Entries, Format, Profile, StoreError};
 
 pub(super) struct Merge<'s> {
     /// The replicas that have a piece.

@@ -6,12 +6,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{Candidate, HardState, LogState, Term};
+use raftlog_model::{Candidate, HardState, LogState, Term};
+use raftlog_store::embedded::{GroupLayout, StoredConfState};
+use raftlog_store::salvage::{Salvaged, StateOrigin};
+
 use crate::node::MembershipReader;
 use crate::repair::bases::replica::OWN;
 use crate::repair::bases::table::Table;
-use crate::store::embedded::{GroupLayout, StoredConfState};
-use crate::store::salvage::{Salvaged, StateOrigin};
 
 /// Where the state of the completed group counts as coming from.
 /// `salvaged` describes the completed group, and `alone` is the origin without any base.

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use raftlog_model::remedy::{Loss, Precaution, Procedure, Word};
+use raftlog_model::{Code, Finding, Severity, Verb};
+
 use crate::api::place_of;
 use crate::formats::etcd_wal::hidden::LogDirectories;
-use crate::io::shell::quoted_path;
-use raftlog_model::remedy::{Loss, Precaution, Procedure, Word};
-use raftlog_model::{Code, Finding, Severity};
 
 const MOVE_LOG: &str = "move-log";
 const CHOOSE_LOG: &str = "choose-log";
@@ -27,7 +27,7 @@ impl LogDirectories<'_> {
         }
         let say = "stop etcd if it is running, and move the segments into the --wal-dir";
         let procedure = procedure
-            .step(say, [self.move_to_given()])
+            .step(say, self.move_to_given())
             .say("or leave the log where it is, and drop --wal-dir, both for etcd and for raftlog");
         let harm = "it would begin a second log";
         self.error(found, procedure)
@@ -40,7 +40,7 @@ impl LogDirectories<'_> {
             self.given.display()
         );
         let say = "stop etcd if it is running, and move the remaining segments into the --wal-dir";
-        let procedure = Procedure::new(MOVE_LOG, Loss::Nothing).step(say, [self.move_to_given()]);
+        let procedure = Procedure::new(MOVE_LOG, Loss::Nothing).step(say, self.move_to_given());
         self.error(found, procedure).with_precaution(stay_stopped())
     }
 
@@ -73,8 +73,14 @@ impl LogDirectories<'_> {
              lacks, and that log {of_given}",
             writes(count)
         );
-        let inspect =
-            |log| [Word::Shell(format!("raftlog inspect {} --entries --alone", quoted_path(log)))];
+        let inspect = |log: &Path| {
+            [
+                Word::Raftlog(Verb::Inspect),
+                Word::path(log),
+                Word::Switch("entries"),
+                Word::Switch("alone"),
+            ]
+        };
         let procedure = Procedure::new(CHOOSE_LOG, Loss::LaterWrites)
             .step(&format!("to see the writes in {usual}"), inspect(self.usual))
             .step(&format!("to see the writes in {given}"), inspect(self.given))
@@ -98,7 +104,7 @@ impl LogDirectories<'_> {
     }
 
     fn error(self, found: String, procedure: Procedure) -> Finding {
-        let verify = [Word::Shell("raftlog verify ".to_owned()), Word::Node(self.node.to_owned())];
+        let verify = [Word::Raftlog(Verb::Verify), Word::Node(self.node.to_owned())];
         let procedure = procedure.step("before etcd starts with --wal-dir, check again", verify);
         Finding::note(Code::HARMFUL_START, found)
             .as_severity(Severity::Error)
@@ -107,26 +113,29 @@ impl LogDirectories<'_> {
     }
 
     /// The directories are usually on different disks, where a move is a copy that needs a sync.
-    fn move_to_given(self) -> Word {
-        let (usual, given) = (quoted_path(self.usual), quoted_path(self.given));
-        Word::Shell(format!("mv -n {usual}/*.wal {given} && sync"))
+    fn move_to_given(self) -> Vec<Word> {
+        let target = [Word::path(self.given), Word::Shell("&& sync")];
+        [&[Word::Shell("mv -n")], &segments_in(self.usual)[..], &target].concat()
     }
 
     fn replace_given(self) -> Vec<Word> {
         let mut command = set_aside(self.given);
-        command.extend([Word::Shell(" && ".to_owned()), self.move_to_given()]);
+        command.push(Word::Shell("&&"));
+        command.extend(self.move_to_given());
         command
     }
 }
 
 /// The command fails if it is run twice, or after its alternative, because the directory then exists.
 fn set_aside(log: &Path) -> Vec<Word> {
-    vec![
-        Word::Shell("mkdir -m 700 ".to_owned()),
-        Word::Aside,
-        Word::Shell(format!(" && mv {}/*.wal ", quoted_path(log))),
-        Word::Aside,
-    ]
+    let mut command = vec![Word::Shell("mkdir -m 700"), Word::Aside, Word::Shell("&& mv")];
+    command.extend(segments_in(log));
+    command.push(Word::Aside);
+    command
+}
+
+fn segments_in(log: &Path) -> [Word; 3] {
+    [Word::path(log), Word::Glue, Word::Shell("/*.wal")]
 }
 
 fn stay_stopped() -> Precaution {
