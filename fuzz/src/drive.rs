@@ -493,7 +493,7 @@ pub fn values(data: &[u8]) {
     let Some((key, value)) = data.split_first_chunk::<2>() else { return };
     let key = LogIndex(u16::from_le_bytes(*key).into());
     let buffer = SharedBytes::from(value);
-    for codec in ValueCodec::ALL {
+    for &codec in ValueCodec::IN_REDB {
         let decoded = codec.decode_in(&buffer, 0..value.len(), key);
         let head = codec.head_in(&buffer, 0..value.len(), key);
         match (&decoded, &head) {

@@ -151,7 +151,7 @@ fn add_store(corpus: &Path, name: &str, input: &Input) {
         for entry in entries.flatten().map(|located| located.entry).take(8) {
             let name = format!("{name}-{}", entry.index);
             save_input(corpus, "payload", &name, entry.payload_bytes());
-            for codec in ValueCodec::ALL {
+            for &codec in ValueCodec::IN_REDB {
                 // The `values` target reads the entry index from the first two bytes.
                 let mut value = (entry.index.0 as u16).to_le_bytes().to_vec();
                 if codec.encode(&entry, &mut value).is_ok() {

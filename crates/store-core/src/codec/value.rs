@@ -65,29 +65,6 @@ impl ValueCodec {
         ValueCodec::Raw,
     ];
 
-    /// The encodings of [`ValueCodec::IN_REDB`] that release 0.1.0 knows. The length is part of the
-    /// type, so this list does not grow.
-    pub const ALL: [ValueCodec; 18] = [
-        ValueCodec::RaftLog,
-        ValueCodec::Openraft(Encoding::Json, LeaderIdForm::TermAndNode),
-        ValueCodec::Openraft(Encoding::Json, LeaderIdForm::Term),
-        ValueCodec::JsonObject,
-        ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::TermAndNode),
-        ValueCodec::Openraft(Encoding::Msgpack, LeaderIdForm::Term),
-        ValueCodec::Nodedb,
-        ValueCodec::Protobuf(Flavor::Raftpb),
-        ValueCodec::Protobuf(Flavor::Eraftpb),
-        ValueCodec::Sorock,
-        ValueCodec::Blixard,
-        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndNode),
-        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::TermAndName),
-        ValueCodec::Openraft(Encoding::Bincode, LeaderIdForm::Term),
-        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndNode),
-        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::TermAndName),
-        ValueCodec::Openraft(Encoding::Postcard, LeaderIdForm::Term),
-        ValueCodec::Raw,
-    ];
-
     /// The name of this codec, as `--redb-codec` accepts it.
     pub const fn as_str(self) -> &'static str {
         use Encoding::{Bincode, Bincode2, Json, Msgpack, Postcard};
