@@ -1,5 +1,5 @@
 //! Tests of FastLog's files. The engine's behaviour under load is tested in
-//! `tests/engine.rs`.
+//! `tests/engine/mod.rs`.
 
 mod agreement;
 pub mod archive;

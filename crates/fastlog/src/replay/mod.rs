@@ -7,7 +7,7 @@
 //!
 //! # A recovery, step by step
 //!
-//! `Opener::open_once` in `running/open.rs` drives these steps. Steps 2 to 8 are in this layer.
+//! `Opener::open_once` in `running::open` drives these steps. Steps 2 to 8 are in this layer.
 //!
 //! 1. **Read the anchor.** `AnchorSlots::read` yields the oldest and the newest segment in use, and
 //!    a sync point. If purges have left gaps between the segments, `Removed::read` lists them.

@@ -193,7 +193,7 @@ impl Forgone {
                     .stable
                     .iter()
                     .all(|(key, row)| new.state.stable.get(key) == Some(row));
-                // `application.rs` compares all keys of a log with own records.
+                // `application` compares all keys of a log with own records.
                 let is_compared_later = has_own_records(&log.state) || has_own_records(&new.state);
                 self.is_uncertain |=
                     !is_compared_later && (!are_records_current || !are_records_kept);

@@ -26,11 +26,11 @@
 //! # The path of a request
 //!
 //! 1. `resolve.rs` makes every choice that the request leaves open, from the source. It takes the
-//!    rules for a rollback (FastLog to redb) from `rollback.rs`. `Request::attempt` makes a
+//!    rules for a rollback (FastLog to redb) from `rollback`. `Request::attempt` makes a
 //!    `Task` of the result.
-//! 2. `Task::run` decides how the source is read. It goes through `other_tables.rs` only for a copy from
+//! 2. `Task::run` decides how the source is read. It goes through `other_tables` only for a copy from
 //!    redb to redb, which keeps any other tables, or if a second file is named for those tables. A log
-//!    with the application's own records goes through `own_records.rs` instead.
+//!    with the application's own records goes through `own_records` instead.
 //! 3. `convert` calls the four steps: `plan` (`prepare.rs`), `copy` (`copy.rs`), `compare`
 //!    (`comparison.rs`) and `publish` (`publish.rs`).
 //!
@@ -40,7 +40,7 @@
 //!    takes a shared lock. The request fills in the settings that depend on the source, such as a
 //!    redb schema.
 //! 2. The check of the source decodes the entries on a second thread, and passes them on in batches
-//!    (`Store::check_with_entries`). `early_copy.rs` writes these batches while the plan is made,
+//!    (`Store::check_with_entries`). `early_copy` writes these batches while the plan is made,
 //!    and `copy.rs` reads whatever is still missing.
 //! 3. A sink (`LogSink`) writes the entries to `NAME.partial`. FastLog's sink writes through the
 //!    engine, so migration needs no separate encoder. A large FastLog or redb target is synced in

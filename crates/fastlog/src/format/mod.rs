@@ -3,7 +3,7 @@
 //! `FORMAT.md`, included below, explains the format and its terms, such as anchor, sync slot and
 //! filler. If the layout changes, or a constant that readers depend on, existing logs can no longer
 //! be read, and `tests/fastlog/file_format.rs` fails.
-#![doc = include_str!("FORMAT.md")]
+#![doc = include_str!("../FORMAT.md")]
 
 use raftlog_model::bytes::Crc32;
 

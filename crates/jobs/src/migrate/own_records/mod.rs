@@ -1,6 +1,6 @@
 //! Converts a redb log for an application that keeps writing its own records, and rolls it back.
 //!
-//! Both directions copy every row, so neither needs the planner of `rollback.rs`, and neither has a
+//! Both directions copy every row, so neither needs the planner of `rollback`, and neither has a
 //! question about a record. Each presents its source through a view, and then takes the usual steps.
 
 mod state_file;

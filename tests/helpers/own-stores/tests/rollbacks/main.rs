@@ -1,10 +1,10 @@
 //! Runs the application of `tests/embedding/own_store` on SQLite and on sled.
 
-#[path = "../../../embedding/own_store/application.rs"]
+#[path = "../../../../embedding/own_store/application.rs"]
 mod application;
-#[path = "rollbacks/progress.rs"]
+#[path = "progress.rs"]
 mod progress;
-#[path = "../../../embedding/own_store/stores.rs"]
+#[path = "../../../../embedding/own_store/stores.rs"]
 mod stores;
 
 use std::fs;
