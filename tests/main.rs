@@ -29,6 +29,7 @@ mod locks;
 mod maintenance;
 mod memory;
 mod migrate;
+mod operations;
 mod ownership;
 mod privacy;
 mod raft_engine;

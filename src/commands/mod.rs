@@ -45,7 +45,6 @@ use raftlog_jobs::session::Session;
 
 use crate::line::flags::{MessageArgs, OutputArgs};
 use crate::line::grammar::Grammar;
-use crate::line::help::command;
 use crate::line::{Line, guess, json_error, no_effect, parser, spelling};
 use crate::terminal::interruption::Interruption;
 use crate::terminal::output::tell;
@@ -350,6 +349,7 @@ fn color_before_parsing(arguments: &[OsString]) -> Color {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::line::help::command;
 
     #[test]
     fn the_command_tree_is_valid() {

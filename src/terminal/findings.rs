@@ -201,6 +201,11 @@ mod tests {
     use super::*;
     use raftlog_model::{GroupId, LogIndex, Place};
 
+    fn codes_to_explain(findings: &Findings) -> Vec<Code> {
+        let steps = advice::findings::steps_to_explain(findings);
+        steps.into_iter().filter_map(|step| step.explained_code).collect()
+    }
+
     fn checksum() -> Finding {
         let place = Place {
             file: Arc::from(Path::new("a\u{1b}.redb")),
@@ -223,7 +228,7 @@ mod tests {
     #[test]
     fn a_finding_has_message_place_and_values_without_control_characters() {
         assert_eq!(
-            lines_of(&checksum(), locations, &Locations::default(), Paint::PLAIN),
+            lines_of(&checksum(), &Locations::default(), Paint::PLAIN),
             "error   R119  group \"evil\\x1b[31m\", index 7: checksum mismatch in a leaf page   \
              a\\x1b.redb, bytes 8192-12287\n\
              \x20             expected  aa\n\
@@ -243,7 +248,10 @@ mod tests {
             "              expected  aa",
             "              found     bb",
         ];
-        assert_eq!(Vec::from_iter(lines_of(&checksum(), locations, narrow).lines()), expected);
+        assert_eq!(
+            Vec::from_iter(lines_of(&checksum(), &Locations::default(), narrow).lines()),
+            expected
+        );
     }
 
     #[test]
@@ -257,22 +265,19 @@ mod tests {
         for _ in 0..1_200 {
             findings.push(checksum());
         }
-        let text = text(&findings, locations, &Locations::default(), Paint::PLAIN);
+        let text = text(&findings, &Locations::default(), Paint::PLAIN);
         assert!(text.starts_with("error   R119"), "{text}");
         assert_eq!(text.matches("error   R119").count(), 10);
         assert!(text.contains("info    R126  begins at 7\n"), "{text}");
         assert!(text.contains("R119  … and 1,190 more\n"), "{text}");
-        let brief = brief(&findings, locations, &Locations::default(), Paint::PLAIN);
+        let brief = brief(&findings, &Locations::default(), Paint::PLAIN);
         assert!(brief.contains("R119  … and 1,190 more\n"), "{brief}");
         assert!(
             brief.ends_with("1 note about the source:\ninfo    R126  begins at 7\n"),
             "{brief}"
         );
         assert_eq!(counts(&findings).as_deref(), Some("1,200 errors, 1 note"));
-        let explained = advice::findings::steps_to_explain(&findings)
-            .into_iter()
-            .map(|step| step.explained_code);
-        assert_eq!(Vec::from_iter(explained), [Some(Code::R119), Some(Code::R126)]);
+        assert_eq!(codes_to_explain(&findings), [Code::R119, Code::R126]);
     }
 
     #[test]

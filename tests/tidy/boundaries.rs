@@ -101,9 +101,14 @@ fn no_library_puts_advice_into_a_finding() {
         ["runbook", "advice", "failure", "session", "recover", "operations"]
             .iter()
             .any(|module| path.starts_with(&format!("crates/jobs/src/{module}/")))
-            || ["procedures.rs", "dqlite/mod.rs", "compare/recover/mod.rs", "new_store/placeholder.rs"]
-                .iter()
-                .any(|end| path.ends_with(end))
+            || [
+                "procedures.rs",
+                "dqlite/mod.rs",
+                "compare/recover/mod.rs",
+                "new_store/placeholder.rs",
+            ]
+            .iter()
+            .any(|end| path.ends_with(end))
     };
     assert_eq!(uses(|path| is_library(path) && !has_no_findings(path), &advice), NONE);
 }

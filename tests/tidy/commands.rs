@@ -59,10 +59,8 @@ fn no_command_is_spliced_from_strings() {
 
 #[test]
 fn one_function_gives_a_step_the_consent_to_a_loss() {
-    let builders =
-        ["flag(\"allow-loss", "each(\"allow-loss", "new(\"allow-loss", "Flag(\"allow-loss"];
-    let is_elsewhere = |path: &str| path != "crates/jobs/src/advice/consent.rs";
-    assert_eq!(uses(is_elsewhere, &builders), NONE);
+    let found = uses(|path| !path.starts_with("src/line/"), &["\"allow-loss"]);
+    assert_eq!(Vec::from_iter(found), ["crates/jobs/src/advice/consent.rs: \"allow-loss"]);
 }
 
 /// A flag is named by a string, which the compiler cannot check.

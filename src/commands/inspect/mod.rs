@@ -421,7 +421,6 @@ pub(super) fn stream(
         stream.mark_terms_as_unknown();
     } else if !arguments.records {
         show_requests(
-            session,
             terminal,
             arguments,
             (&opened, has_group_names),
@@ -447,7 +446,7 @@ pub(super) fn stream(
         Ok(ControlFlow::Continue(())) if !has_items => Ok(Streamed::default()),
         Ok(ControlFlow::Continue(())) => match arguments.selection.follow {
             true => follow(session, terminal, arguments, &options, opened, &mut stream),
-            false => print_items(session, terminal, arguments, &options, &opened, &mut stream).map(
+            false => print_items(terminal, arguments, &options, &opened, &mut stream).map(
                 |(streamed, last)| {
                     let checked = states.as_ref().map(|states| &states.findings);
                     about_log = log_notes(
@@ -578,7 +577,6 @@ fn log_notes(
 
 /// Also returns the last entry that was printed.
 fn print_items(
-    session: &Session,
     terminal: &Terminal,
     arguments: &Inspect,
     options: &EntryQuery,

@@ -167,6 +167,7 @@ fn print_event(event: Event<'_>, terminal: &Terminal) -> Exit {
             return terminal.exit_after(write_out(&format!("{line}\n")), Exit::Ok);
         }
         Event::Line(line) => tell(&format!("{line}\n")),
+        Event::Command(command) => tell(&format!("{}\n", printed(command))),
         Event::Refused(failure) => _ = terminal.print_failure(failure),
         Event::Migrated(session, job, answer) => {
             let terminal = &terminal.for_session(session);

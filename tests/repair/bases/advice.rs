@@ -40,6 +40,11 @@ fn verify_offers_the_log_that_a_conversion_has_kept() {
     let printed = case.says("verify x", 1, &[]);
     let commands = raftlog_commands(&printed);
     assert!(commands.iter().all(|it| !it.contains("--allow-loss")), "{printed}");
+    let (_, out, err) = run_printed(&case.dir, "raftlog repair x --out copy --sole-voter");
+    let after_copy = out + &err;
+    let installing = raftlog_commands(&after_copy);
+    assert!(installing.iter().any(|it| it.starts_with("raftlog apply")), "{after_copy}");
+    assert!(installing.iter().all(|it| !it.contains("--allow-loss")), "{after_copy}");
     assert_eq!(run_printed(&case.dir, commands[0]).0, 0, "{printed}");
     case.says("diff x original.redb", 0, &[]);
 }

@@ -6,13 +6,15 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
+use raftlog_model::Verb;
 use raftlog_store::journal::{self, Recorded, Status, resolved};
 use raftlog_store::node_files::is_reserved;
 use raftlog_store::open::recognise;
 use raftlog_store::redb::placeholder;
-use raftlog_store::{Format, Found, OpenOptions, Recognised, quoted_path, with_suffix};
+use raftlog_store::{Format, Found, OpenOptions, Recognised, with_suffix};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
+use crate::advice::{Invocation, ShellCommand, Step};
 use crate::change::{self, Lease, Node};
 use crate::exit::Exit;
 use crate::failure::change::for_change;
@@ -75,6 +77,8 @@ impl Part {
 pub enum Event<'e> {
     /// A line for the operator.
     Line(&'e str),
+    /// A command for the operator, on a line of its own.
+    Command(&'e ShellCommand),
     /// A line for the script, on standard output.
     Output(&'e str),
     /// A refusal that the exit code of the part stands for.
@@ -174,7 +178,11 @@ pub fn run(
         Part::State => return member.state_as_exit(),
         Part::Check => member.check(),
         Part::Describe => {
-            tell(Event::Line(&format!("  {name} {}", member.description())));
+            let Step { say, command, .. } = member.description();
+            tell(Event::Line(&format!("  {name} {}", say.unwrap_or_default())));
+            if let Some(command) = &command {
+                tell(Event::Command(command));
+            }
             Ok(())
         }
         Part::Where => {
@@ -421,9 +429,9 @@ impl<'a> Member<'a> {
     }
 
     /// Whether the server is running, and which log it would open.
-    fn description(&self) -> String {
+    fn description(&self) -> Step {
         if let Ok(Some(log)) = self.log_in_use() {
-            return format!("is running on {}", words::path(log));
+            return Step::say(format!("is running on {}", words::path(log)));
         }
         let (log, shown) = (self.current_log(), words::path(self.current_log()));
         let obstacle = if self.is_partly_changed() {
@@ -436,10 +444,8 @@ impl<'a> Member<'a> {
             format!("its state machine is still in {}", words::path(&pending))
         } else {
             let Ok(opened) = self.session.open(log, &self.session.open_options()) else {
-                let inspect = format!("raftlog inspect {}", quoted_path(log));
-                return format!(
-                    "is not running. Before you start it, see what it would open:\n{inspect}"
-                );
+                let say = "is not running. Before you start it, see what it would open:";
+                return Step::both(say, Invocation::new(Verb::Inspect).argument(log));
             };
             let found = &opened.description;
             let server = found.ownership.as_ref().map(|it| it.server);
@@ -448,11 +454,13 @@ impl<'a> Member<'a> {
                 None => {
                     let needed = if found.format == self.from.format { self.from } else { self.to };
                     let needs = needed.required_setting;
-                    return format!("is not running. It would open {shown}, which needs: {needs}");
+                    return Step::say(format!(
+                        "is not running. It would open {shown}, which needs: {needs}"
+                    ));
                 }
             }
         };
-        format!("is not running. Do not start it: {obstacle}")
+        Step::say(format!("is not running. Do not start it: {obstacle}"))
     }
 
     /// The state machine, if an earlier script has switched the log but not yet renamed this file.

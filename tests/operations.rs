@@ -1,0 +1,82 @@
+//! A program that calls the library gets the refusals and the steps of the command line.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use raftlog::advice::{Invocation, Step};
+use raftlog::cli::printed;
+use raftlog::exit::Exit;
+use raftlog::model::Verb;
+use raftlog::recover::{self, Cluster, Recover};
+use raftlog::runbook::Name;
+use raftlog::runbook::steps::{self, Event, Part, Settings};
+use raftlog::session::{Session, Unattended};
+
+use crate::support::archives::unpack;
+use crate::support::{raftlog, raftlog_commands, result_of, run_json, text};
+
+fn session_for(asked: Invocation) -> Session {
+    Session::new(asked, Arc::new(Unattended))
+}
+
+fn commands_of(steps: &[Step]) -> Vec<String> {
+    steps.iter().filter_map(|step| step.command.as_ref()).map(printed).collect()
+}
+
+#[test]
+fn recover_refuses_a_program_as_it_refuses_an_operator() {
+    let temp = tempfile::tempdir().expect("directory");
+    let dir = temp.path().join("it's a cluster");
+    std::fs::create_dir(&dir).expect("directory");
+    unpack("dkron-3node", &dir);
+    let [n1, n2] = ["n1", "n2"].map(|node| dir.join("dkron-3node").join(node));
+    // The first needs no recovery, and the second does not show its id.
+    for nodes in [vec![n1, n2.clone()], vec![n2]] {
+        let session = session_for(Invocation::new(Verb::Recover).paths(&nodes));
+        let cluster = Cluster { nodes: nodes.clone(), ..Cluster::default() };
+        let answer = recover::run(&session, &Recover { cluster, ..Recover::default() });
+        let failure = answer.failure.expect("a refusal");
+
+        let words = Vec::from_iter(["recover"].into_iter().chain(nodes.iter().map(|it| text(it))));
+        let (code, report) = run_json(&words);
+        assert_eq!((answer.exit, code), (Exit::Refused, 12));
+        assert_eq!(report["error"]["message"], failure.message);
+        let (_, _, shown) = result_of(&raftlog(&words));
+        assert!(!failure.steps().is_empty());
+        assert_eq!(raftlog_commands(&shown), commands_of(&failure.steps()));
+    }
+}
+
+#[test]
+fn the_check_of_a_runbook_refuses_a_missing_log_and_passes_a_healthy_node() {
+    let temp = tempfile::tempdir().expect("directory");
+    let check = |log: &str| {
+        let settings = Settings {
+            name: "n1".to_owned(),
+            data: temp.path().join("data"),
+            log: log.into(),
+            new_log: "raft.fastlog".into(),
+            backups: temp.path().join("backups"),
+            ..Settings::default()
+        };
+        let refusals = RefCell::new(Vec::new());
+        let tell = |event: Event<'_>| {
+            if let Event::Refused(failure) = event {
+                refusals.borrow_mut().push(failure.message.clone());
+            }
+        };
+        let session = session_for(Invocation::new(Verb::Runbook));
+        let ended = steps::run(&session, Name::RedbToFastlog, Part::Check, &settings, &tell);
+        let mut refusals = refusals.into_inner();
+        refusals.extend(ended.err().map(|failure| failure.message));
+        refusals
+    };
+    for dir in ["data", "backups"] {
+        std::fs::create_dir(temp.path().join(dir)).expect("directory");
+    }
+    let fixture = crate::support::fixtures().join("rust-app/raft.redb");
+    std::fs::copy(fixture, temp.path().join("data/raft.redb")).expect("a copy");
+    assert_eq!(check("raft.redb"), [""; 0]);
+    let refusals = check("other.redb");
+    assert!(matches!(&refusals[..], [only] if only.contains("other.redb")), "{refusals:?}");
+}
