@@ -13,7 +13,7 @@ use raftlog_jobs::advice::remedy::{redb_format_word, time_form_word};
 use raftlog_jobs::exit::Exit;
 use raftlog_jobs::failure::{Kind, Result};
 use raftlog_jobs::operations::migrate as job;
-use raftlog_jobs::operations::migrate::{Converted, Job, Migrated};
+use raftlog_jobs::operations::migrate::{Converted, Course, Job, Migrated};
 use raftlog_jobs::session::{Answer, Session};
 use raftlog_model::{Durability, TimeForm};
 use raftlog_store::embedded::NamedKey;
@@ -167,6 +167,11 @@ pub fn report(
     {
         failure.hints = guess::hints_for_missing_format(&session.asked);
     }
-    let text = terminal.after_change(text::of_answer(&answer, job, terminal), &answer);
+    let mut text = text::of_answer(&answer, job, terminal);
+    let course = answer.result.as_ref().map(|converted| &converted.course);
+    // These say themselves that nothing was changed.
+    if !matches!(course, Some(Course::AlreadyFastLog { .. } | Course::AlreadyRedb { .. })) {
+        text = terminal.after_change(text, &answer);
+    }
     Report::new(answer.and_then(|converted| converted.migrated), text)
 }

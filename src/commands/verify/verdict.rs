@@ -1,4 +1,4 @@
-//! The verdict of `verify` on a store or an archive.
+//! The text and JSON for the verdict of `verify` on a store or an archive.
 
 use std::collections::BTreeMap;
 

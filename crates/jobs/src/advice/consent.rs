@@ -1,7 +1,7 @@
 //! Decides whether a suggested command carries `--allow-loss`. No other code adds that flag.
 //!
 //! Operators paste every command that they are shown, in order. So a command may lose data without a
-//! further question only if no step that keeps more data is offered beside it.
+//! further question only if it cannot undo a step beside it that keeps more data.
 
 use raftlog_model::change::Losses;
 
@@ -25,8 +25,8 @@ pub enum Needed {
 /// How a command stands among the steps that are offered with it.
 #[derive(Clone, Copy, Debug)]
 pub enum Offer<'a> {
-    /// It is the only way that is shown, or its sentence says that it accepts a loss that a refusal
-    /// has just named.
+    /// Nobody runs it after another option: it is the only way that is shown, one option of the JSON,
+    /// from which a program picks, or the answer to a refusal that has just named the loss.
     Alone,
     /// It keeps more than the recommended option, but needs something that the operator may not have.
     Better,
@@ -52,7 +52,7 @@ fn carries_consent(offer: Offer<'_>) -> bool {
         Offer::Recommended(assessment) => {
             // The step that takes entries from such a log comes first.
             let has_kept_log = !assessment.kept_logs.is_empty();
-            // Once a better option has succeeded, the command of a rebuild finds nothing to repair.
+            // A rebuild is harmless after a better option, because it leaves a sound node alone.
             let is_rebuild = assessment.recommended().is_some_and(|fix| fix.kind == Kind::Rebuild);
             let would_undo_better = assessment.better_options().next().is_some() && !is_rebuild;
             !has_kept_log && !would_undo_better

@@ -3,8 +3,9 @@
 //! A finding becomes a printed command in four stages:
 //!
 //! 1. The reader or the server that makes the finding attaches a [`Remedy`](raftlog_model::remedy::Remedy).
-//! 2. `remedy` turns one remedy into [`Step`]s. For a whole node, the job `assess` first ranks the remedies
-//!    as options, and `options` puts their steps in order.
+//! 2. For a whole node, as in `verify` and `repair`, the job `assess` ranks the remedies as options.
+//!    [`Options::steps`] gives each option its command, and puts the [`Step`]s in order. `remedy` words
+//!    the remedies that need no such command, and those of a finding that is shown by itself.
 //! 3. The command of a step is a [`ShellCommand`], which usually is one [`Invocation`] of raftlog.
 //!    [`Locations`] gives it the flags that locate its node, and `consent` decides whether it
 //!    gets `--allow-loss`.

@@ -104,7 +104,7 @@ impl<'o> Options<'o> {
                     .map(|it| it.ranked(Rank::Alternative)),
             );
         }
-        steps.extend(self.step_to_salvage(first));
+        steps.extend(self.step_to_read_remains(first));
         steps
     }
 
@@ -113,7 +113,7 @@ impl<'o> Options<'o> {
     }
 
     /// How to read what is left of a log that no known server owns, and that cannot be used any more.
-    fn step_to_salvage(self, first: &Fix) -> Option<Step> {
+    fn step_to_read_remains(self, first: &Fix) -> Option<Step> {
         let Assessment { trial, report, .. } = self.assessment;
         let has_entries = trial.as_ref()?.repaired.as_ref().ok()?.repair.entries > 0;
         let has_server = report.start.as_ref().is_some_and(|it| it.server.is_some());
@@ -258,11 +258,11 @@ impl<'o> Options<'o> {
     fn steps_of(self, fix: &Fix, offer: Offer<'_>) -> Vec<Step> {
         let is_conditional = fix.needs.contains(&Need::SoleVoter);
         let mut steps = Vec::new();
-        let mut remedies = fix.remedies.iter();
+        // The means of the option carry out its first remedy. The others follow in their own words.
+        let mut later_remedies = fix.remedies.get(1..).unwrap_or_default();
         match &fix.means {
             Means::Rebuild(rebuild) if !has_own_words(fix) => {
                 steps.extend(self.rebuilding(fix, rebuild, offer));
-                remedies.next();
             }
             Means::None if fix.remedies.is_empty() => steps.extend(self.starting(fix)),
             Means::None if is_conditional => {
@@ -272,7 +272,6 @@ impl<'o> Options<'o> {
             _ if is_conditional => {
                 let say = "if this is a single-node cluster, keep what can be saved";
                 steps.push(Step::both(say, self.command(fix, offer)));
-                remedies.next();
             }
             means if fix.remedies.is_empty() || matches!(means, Means::Salvage) => {
                 steps.extend(fix.warnings.iter().map(Step::say));
@@ -282,16 +281,15 @@ impl<'o> Options<'o> {
                     }
                     _ => steps.push(Step::run(self.command(fix, offer))),
                 }
-                remedies.next();
             }
-            Means::None => {}
+            Means::None => later_remedies = &fix.remedies,
             _ => {
-                if let Some(first) = remedies.next() {
+                if let Some(first) = fix.remedies.first() {
                     steps.extend(self.words(first, fix.loss.consent, offer));
                 }
             }
         }
-        for advice in remedies {
+        for advice in later_remedies {
             append_remedy(&mut steps, self.words(advice, advice.remedy.losses(), offer));
         }
         if !fix.changes_node() && fix.needs.contains(&Need::Base) {

@@ -109,8 +109,8 @@ pub struct Assessment {
     pub cause: Option<Finding>,
     /// Whether other voters have the node's data.
     pub voters: Voters,
-    /// The options that are safe for the cluster, the best first. Those that wait for a base or a
-    /// statement come last. Empty if the path is no node, or if raftlog knows no fix.
+    /// The options that are safe for the cluster, the recommended one first. Those that wait for a base or a
+    /// statement come last, even if they would keep more. Empty if the path is no node, or if raftlog knows no fix.
     pub options: Vec<Fix>,
     /// All that the check has found.
     pub report: Report,

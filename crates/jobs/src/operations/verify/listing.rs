@@ -232,7 +232,6 @@ impl<'l> Listing<'l> {
         steps
     }
 
-    /// Completes the answer: the text, the exit code, the failures and the steps at the end.
     /// Completes the answer: the exit code, the failure and the steps at the end.
     pub fn finish(self) {
         let for_cluster = self.step_for_cluster();
