@@ -7,10 +7,12 @@ use raftlog::advice::{Invocation, Step};
 use raftlog::cli::printed;
 use raftlog::exit::Exit;
 use raftlog::model::Verb;
+use raftlog::operations::migrate::{self, Job, JobSource};
 use raftlog::recover::{self, Cluster, Recover};
 use raftlog::runbook::Name;
 use raftlog::runbook::steps::{self, Event, Part, Settings};
 use raftlog::session::{Session, Unattended};
+use raftlog::store::Format;
 
 use crate::support::archives::unpack;
 use crate::support::{raftlog, raftlog_commands, result_of, run_json, text};
@@ -79,4 +81,25 @@ fn the_check_of_a_runbook_refuses_a_missing_log_and_passes_a_healthy_node() {
     assert_eq!(check("raft.redb"), [""; 0]);
     let refusals = check("other.redb");
     assert!(matches!(&refusals[..], [only] if only.contains("other.redb")), "{refusals:?}");
+}
+
+#[test]
+fn one_session_converts_a_node_and_back() {
+    let temp = tempfile::tempdir().expect("directory");
+    let node = temp.path().to_owned();
+    let fixture = crate::support::fixtures().join("rust-app/raft.redb");
+    std::fs::copy(fixture, node.join("raft.redb")).expect("a copy");
+    let session = session_for(Invocation::new(Verb::Migrate).argument(&node));
+    let in_place =
+        |to| Job { is_in_place: true, ..Job::new(&session, JobSource::One(node.clone()), to) };
+    for to in [Format::FastLog, Format::Redb] {
+        let answer = migrate::run(&session, &in_place(to));
+        assert!(answer.failure.is_none(), "{:?}", answer.failure);
+        let (_, report) = run_json(&["inspect", text(&node)]);
+        assert_eq!(report["source"]["format"], to.as_str(), "{report}");
+    }
+
+    let mut misused = in_place(Format::Redb);
+    misused.request.own_records = true;
+    assert_eq!(migrate::run(&session, &misused).exit, Exit::Usage);
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use raftlog_jobs::exit::Exit;
 use raftlog_jobs::failure::Result;
-use raftlog_jobs::session::{OnHiddenLog, Session};
+use raftlog_jobs::session::Session;
 
 use crate::commands::{
     Command, apply, backup, bench, compact, compare, completions, diff, discard, dump, explain,
@@ -84,23 +84,11 @@ impl Shared {
         session.lock_timeout = self.store.lock_timeout;
         session.is_live = self.live.live;
         session.pause = self.live.pause;
-        session.with_fastlog_archive = matches!(
-            command,
-            Command::Inspect(_)
-                | Command::Dump(_)
-                | Command::Verify(_)
-                | Command::Migrate(_)
-                | Command::Rollback(_)
-                | Command::Diff(_)
-        );
-        let on_hidden_log = match command {
-            // Its node may not have a folder for the log yet, so the job sees to `--wal-dir` itself.
-            Command::Restore(_) => return Ok(session),
-            Command::Verify(_) => OnHiddenLog::Report,
-            Command::Revert(_) => OnHiddenLog::Warn,
-            _ => OnHiddenLog::Refuse,
-        };
-        session.for_nodes(&self.nodes, &self.store.wal_dir, on_hidden_log)
+        // Its node may not have a folder for the log yet, so the job sees to `--wal-dir` itself.
+        if matches!(command, Command::Restore(_)) {
+            return Ok(session);
+        }
+        session.for_nodes(&self.nodes, &self.store.wal_dir)
     }
 }
 

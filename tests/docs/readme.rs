@@ -380,7 +380,7 @@ fn the_tables_of_exit_codes_and_snapshot_commands_are_complete() {
     for id in ["consul", "nomad", "vault", "openbao", "etcd"] {
         let server = Owner::with_id(id).expect("a server");
         let command = server.operation.snapshot_command.expect("a command");
-        assert!(table.contains(&format!("`{command}`")), "docs/backup.md: {command}");
+        assert!(table.contains(&format!("`{command} ")), "docs/backup.md: {command}");
     }
 }
 

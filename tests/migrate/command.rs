@@ -327,7 +327,8 @@ fn hints_tell_a_conversion_from_its_rollback() {
     case.says("migrate n1", 2, &["--dry-run prints the plan", "--in-place converts"]);
     case.run(0, "raftlog migrate n1 --in-place; raftlog discard n1");
     for typed in ["migrate n1 --in-place", "migrate n1 --dry-run"] {
-        case.says(typed, 0, &["already a FastLog"]);
+        let printed = case.says(typed, 0, &["already a FastLog"]);
+        assert_eq!(printed.matches("nothing was changed").count(), 1, "{printed}");
     }
     case.says("migrate n1 new", 2, &["already a FastLog", "Only for the rollback", "--to redb"]);
 }

@@ -2,20 +2,20 @@
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use raftlog_jobs::advice::{Flag, Invocation, Value};
-use raftlog_jobs::failure::{Failure, Kind, Result};
+use raftlog_jobs::failure::{Failure, Result};
 use raftlog_jobs::migrate::LossName;
-use raftlog_jobs::operations::migrate::{GroupedStores, Job, JobSource, default_format};
+use raftlog_jobs::operations::migrate::{
+    GroupedStores, Job, JobSource, check, default_format, wrong_groups,
+};
 use raftlog_jobs::session::Session;
-use raftlog_model::{GroupId, Verb};
+use raftlog_model::GroupId;
 use raftlog_store::open::recognise;
 use raftlog_store::{Format, Found, OpenOptions};
 
 use crate::commands::migrate::Migrate;
 use crate::line::guess;
-use crate::line::printing::printed;
 
 pub(super) fn job_of(session: &Session, arguments: &Migrate) -> Result<Job> {
     let format = arguments.to.unwrap_or(Format::FastLog);
@@ -27,7 +27,7 @@ pub(super) fn job_of(session: &Session, arguments: &Migrate) -> Result<Job> {
     if arguments.to.is_none() {
         check_default_format(session, arguments, format, &open_options)?;
     }
-    check_flags(session, arguments, format)?;
+
     let loss = &arguments.consent.loss;
     let mut job = Job {
         open_options,
@@ -49,13 +49,16 @@ pub(super) fn job_of(session: &Session, arguments: &Migrate) -> Result<Job> {
     request.accept.clone_from(&arguments.consent.accept);
     request.dry_run = arguments.target_args.dry_run;
     request.group = arguments.group.chosen();
-    request.durability = arguments.durability.filter(|_| format == Format::FastLog);
+    // For raft-fastlog, the report says where the level belongs.
+    request.durability = arguments.durability.filter(|_| format != Format::RaftFastlog);
     request.own_records = arguments.own_records;
     request.time_form = arguments.time_form;
     request.to_redb_schema.clone_from(&arguments.rollback.to_redb_schema);
     request.redb_format = arguments.rollback.redb_format;
     request.redb_keys.clone_from(&arguments.rollback.redb_key);
     request.rolls_back_by_export = arguments.rollback_by_export;
+    // A usage error is never JSON, so it must come before the report.
+    check(session, &job)?;
     Ok(job)
 }
 
@@ -67,36 +70,20 @@ fn with_hints(mut failure: Box<Failure>, session: &Session) -> Box<Failure> {
 /// `--group-of` consumes all `words` that follow it. The last of them is the target, unless the
 /// target is among the `paths` elsewhere on the command line.
 fn grouped_stores(words: &[OsString], paths: &[PathBuf]) -> Result<GroupedStores> {
-    let wrong = |message: String| {
-        let stores = Flag {
-            values: vec![Value::Blank("a=PATH"), Value::Blank("b=PATH")],
-            ..Flag::switch("group-of")
-        };
-        let example = Invocation::new(Verb::Migrate)
-            .flag("to", "fastlog")
-            .flags([stores])
-            .argument(Value::Blank("DST"));
-        Failure::new(Kind::Usage, message).hint(printed(&example.into()))
-    };
     let mut words: Vec<&OsString> = words.iter().collect();
     let target = match paths {
         [] => words.pop().map(PathBuf::from).unwrap_or_default(),
         [target] => target.clone(),
-        _ => return Err(wrong("with --group-of, give only DST".to_owned())),
+        _ => return Err(wrong_groups("with --group-of, give only DST")),
     };
     if words.is_empty() {
-        return Err(wrong("--group-of needs at least one NAME=PATH, and DST".to_owned()));
+        return Err(wrong_groups("--group-of needs at least one NAME=PATH, and DST"));
     }
     let input = |word: &&OsString| {
-        input(word).ok_or_else(|| wrong(format!("{} is not NAME=PATH", word.display())))
+        input(word).ok_or_else(|| wrong_groups(format!("{} is not NAME=PATH", word.display())))
     };
     let inputs = words.iter().map(input).collect::<Result<Vec<_>, _>>()?;
-    for (at, (group, _)) in inputs.iter().enumerate() {
-        if inputs.iter().take(at).any(|(earlier, _)| earlier == group) {
-            let name = group.name().unwrap_or_default().escape_debug();
-            return Err(wrong(format!("two stores have the group name {name}")));
-        }
-    }
+
     Ok(GroupedStores { inputs, target })
 }
 
@@ -138,38 +125,6 @@ fn check_default_format(
         return Err(with_hints(default_format::required(&reason), session));
     }
     Ok(())
-}
-
-/// Rejects flags that do not apply to the target format.
-fn check_flags(session: &Session, arguments: &Migrate, to: Format) -> Result<()> {
-    let context = session.context(Path::new(""));
-    let level_flag = if context.asked.has_spelling("--raft-duration") {
-        "--raft-duration"
-    } else {
-        "--durability"
-    };
-    // For raft-fastlog, the report says where the level belongs.
-    let has_level = arguments.durability.is_some() && to != Format::RaftFastlog;
-    // A conversion to FastLog records the keys for its rollback.
-    let has_keys = !arguments.rollback.redb_key.is_empty() && to != Format::FastLog;
-    let flags = [
-        (level_flag, has_level, Format::FastLog),
-        ("--own-records", arguments.own_records, Format::FastLog),
-        ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
-        ("--rollback-by-export", arguments.rollback_by_export, Format::FastLog),
-        ("--other-tables-from", arguments.rollback.other_tables_from.is_some(), Format::Redb),
-        ("--redb-format", arguments.rollback.redb_format.is_some(), Format::Redb),
-        ("--redb-key", has_keys, Format::Redb),
-        ("--to-redb-schema", arguments.rollback.to_redb_schema.is_some(), Format::Redb),
-        ("--time-form", arguments.time_form.is_some(), Format::BoltDb),
-    ];
-    let wrong = flags.into_iter().find(|(_, is_given, format)| *is_given && to != *format);
-    let Some((flag, _, format)) = wrong else { return Ok(()) };
-    let message = format!("{flag} is only for targets of format {format}");
-    let hint = format!("leave it out, or use --to {format}");
-    let name = if flag == level_flag { "durability" } else { flag.trim_start_matches('-') };
-    let again = context.without(&[name]);
-    Err(Failure::new(Kind::Usage, message).hint(hint).command(again))
 }
 
 fn input(word: &OsStr) -> Option<(GroupId, PathBuf)> {

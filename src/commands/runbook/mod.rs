@@ -152,6 +152,8 @@ fn run_part(
         session.redb.layout = layout_file::read(file).map_err(wrong)?.layout;
     }
     let settings = settings.of_node(arguments.keep.as_deref())?;
+    session.locations = settings.locations();
+    let terminal = &terminal.for_session(&session);
     // A script must not go on with half of an answer.
     let exit_of_output = Cell::new(Exit::Ok);
     let exit = job::run(&session, arguments.name, part, &settings, &|event| {

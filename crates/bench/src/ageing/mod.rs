@@ -64,12 +64,10 @@ pub struct AgeingRow {
 /// The unit of a figure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[expect(missing_docs, reason = "comments on the variants would change the schema")]
 pub enum Unit {
-    /// A size.
     Bytes,
-    /// A duration.
     Seconds,
-    /// A quotient of two figures.
     Ratio,
 }
 

@@ -15,7 +15,8 @@
 //!
 //! let node = PathBuf::from("no-such-node");
 //! let asked = Invocation::new(Verb::Revert).argument(&node);
-//! let session = Session::new(asked, Arc::new(Unattended));
+//! let wal_dirs = [];
+//! let session = Session::new(asked, Arc::new(Unattended)).for_nodes(&[&node], &wal_dirs).expect("no WAL directory");
 //! let answer = revert::run(&session, &Revert { node, ..Revert::default() });
 //! assert!(!answer.failure.expect("there is no such node").steps().is_empty());
 //! ```

@@ -4,6 +4,8 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use raftlog_model::event::{Event, Observer, Unobserved};
+use raftlog_vfs::Clock;
+use raftlog_vfs::os::OsClock;
 
 use crate::advice::{Invocation, Step};
 use crate::exit::Exit;
@@ -61,8 +63,10 @@ impl Console for Unattended {
         false
     }
 
-    fn identify(&self, request: &Invocation) -> String {
-        format!("{request:?}")
+    /// Nothing ties `request` to the arguments of the job, so no call may pass for the repetition of
+    /// another. An interrupted change is finished by `repair` in place.
+    fn identify(&self, _: &Invocation) -> String {
+        format!("a call of process {} at {:?}", std::process::id(), OsClock.wall())
     }
 }
 

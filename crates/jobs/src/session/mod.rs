@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlog_model::IoError;
+use raftlog_model::{IoError, Verb};
 use raftlog_store::target::{missing_owner, partial_of};
 use raftlog_store::{FailedReads, OpenOptions, RedbSchema, StoreError};
 use raftlog_vfs::os::{OsClock, OsFs};
@@ -38,7 +38,6 @@ pub use console::{Console, Notice, Unattended, Watch};
 pub(crate) use in_place::InPlace;
 pub use in_place::{Afterwards, ChangeReport};
 pub use sources::{Source, SourceFile, SourceLayout, Sources};
-pub use wal_dir::OnHiddenLog;
 
 /// The circumstances of one command.
 #[derive(Clone)]
@@ -77,6 +76,10 @@ pub struct Session {
 impl Session {
     /// A session on this machine's files, in which no shared flag is set.
     pub fn new(asked: Invocation, console: Arc<dyn Console>) -> Session {
+        let with_fastlog_archive = matches!(
+            asked.verb(),
+            Verb::Inspect | Verb::Dump | Verb::Verify | Verb::Migrate | Verb::Rollback | Verb::Diff
+        );
         Session {
             fs: Arc::new(OsFs),
             clock: OsClock,
@@ -87,7 +90,7 @@ impl Session {
             lock_timeout: Duration::ZERO,
             is_live: false,
             pause: None,
-            with_fastlog_archive: false,
+            with_fastlog_archive,
             console,
             failed_reads: FailedReads::default(),
             is_rehearsal: false,

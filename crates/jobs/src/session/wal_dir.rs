@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raftlog_model::Finding;
+use raftlog_model::{Finding, Verb};
 use raftlog_store::etcd_wal::has_segments;
 use raftlog_store::open::hidden_log;
 use raftlog_store::servers::usual_place_of_log;
@@ -19,7 +19,7 @@ use crate::words;
 
 /// What a command does with a node that must not start because of a log that `--wal-dir` hides.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum OnHiddenLog {
+pub(crate) enum OnHiddenLog {
     /// Its result or its advice would be based on the wrong log.
     Refuse,
     /// The error is its verdict on that node.
@@ -40,12 +40,12 @@ pub struct HiddenLog {
 
 impl Session {
     /// The session for a command that reads these `nodes`. `dirs` is empty, or has the `--wal-dir` of each.
-    pub fn for_nodes<P: AsRef<Path>>(
-        mut self,
-        nodes: &[P],
-        dirs: &[PathBuf],
-        on_hidden_log: OnHiddenLog,
-    ) -> Result<Session> {
+    pub fn for_nodes<P: AsRef<Path>>(mut self, nodes: &[P], dirs: &[PathBuf]) -> Result<Session> {
+        let on_hidden_log = match self.asked.verb() {
+            Verb::Verify => OnHiddenLog::Report,
+            Verb::Revert => OnHiddenLog::Warn,
+            _ => OnHiddenLog::Refuse,
+        };
         if nodes.iter().filter(|node| is_stream(node.as_ref())).count() > 1 {
             let failure = Failure::new(Kind::Usage, "standard input can be read only once");
             return Err(failure.hint("give the path \"-\" only once"));

@@ -10,6 +10,7 @@ pub mod default_format;
 mod grouped;
 pub(super) mod installing;
 mod job;
+mod misuse;
 pub(super) mod original;
 pub(crate) mod other_tables;
 pub(crate) mod outcome;
@@ -35,6 +36,7 @@ use crate::session::{Answer, Session, Sources};
 
 pub use grouped::GroupedStores;
 pub use job::{Job, JobSource};
+pub use misuse::{check, wrong_groups};
 pub use outcome::{Converted, CopyReport, Course, Migrated, UsualNotes};
 pub use rollback::Rollback;
 
@@ -44,14 +46,17 @@ pub fn run(session: &Session, job: &Job) -> Answer<Converted> {
     session.is_rehearsal = job.request.dry_run;
     session.named_state.clone_from(&job.other_tables_from);
     let session = &session;
-    session.answer(|answer| match &job.source {
-        JobSource::Grouped(stores) => grouped::migrate(session, job, stores, answer),
-        JobSource::One(node) if job.is_in_place => {
-            answer.sources = Sources::One(source_at(node));
-            let session = session.reach_own_files(node, &job.open_options, Kind::Refused)?;
-            installing::in_place(&session, job, node, answer)
+    session.answer(|answer| {
+        check(session, job)?;
+        match &job.source {
+            JobSource::Grouped(stores) => grouped::migrate(session, job, stores, answer),
+            JobSource::One(node) if job.is_in_place => {
+                answer.sources = Sources::One(source_at(node));
+                let session = session.reach_own_files(node, &job.open_options, Kind::Refused)?;
+                installing::in_place(&session, job, node, answer)
+            }
+            JobSource::One(source) => copy_to_new_path(session, job, source, answer),
         }
-        JobSource::One(source) => copy_to_new_path(session, job, source, answer),
     })
 }
 

@@ -23,7 +23,7 @@ use crate::operations::backup::failure_of;
 use crate::operations::restore::{Course, Outcome};
 use crate::session::opening::durability_at;
 use crate::session::pipe::is_piped;
-use crate::session::{Answer, OnHiddenLog, Session};
+use crate::session::{Answer, Session};
 use crate::words;
 
 pub(super) fn restore(
@@ -46,17 +46,13 @@ pub(super) fn restore(
     }
     if arguments.wal_dirs.is_empty() {
         return replace(
-            &session.clone().for_nodes(&[node], &arguments.wal_dirs, OnHiddenLog::Refuse)?,
+            &session.clone().for_nodes(&[node], &arguments.wal_dirs)?,
             arguments,
             answer,
         );
     }
     let change = |fs| {
-        replace(
-            &session.with_fs(fs).for_nodes(&[node], &arguments.wal_dirs, OnHiddenLog::Refuse)?,
-            arguments,
-            answer,
-        )
+        replace(&session.with_fs(fs).for_nodes(&[node], &arguments.wal_dirs)?, arguments, answer)
     };
     Lease::with_log_folder(&session.fs, node, dry_run, change)
         .map_err(|error| for_store(error, &session.context(node)))?

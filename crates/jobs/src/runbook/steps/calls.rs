@@ -101,7 +101,7 @@ impl Member<'_> {
         let mut session = Session::new(asked, Arc::clone(&self.session.console));
         session.redb = self.session.redb.clone();
         session.is_live = session.asked.has("live");
-        session.with_fastlog_archive = session.asked.verb() != Verb::Backup;
+
         session.locate(&[node], &[]);
         session
     }

@@ -14,7 +14,7 @@ use raftlog_store::redb::placeholder;
 use raftlog_store::{Format, Found, OpenOptions, Recognised, with_suffix};
 use raftlog_vfs::{Clock, Fs, parent_of};
 
-use crate::advice::{Invocation, ShellCommand, Step};
+use crate::advice::{Invocation, Locations, ShellCommand, Step};
 use crate::change::{self, Lease, Node};
 use crate::exit::Exit;
 use crate::failure::change::for_change;
@@ -122,6 +122,15 @@ pub struct Settings {
     pub steps: Vec<String>,
 }
 
+impl Settings {
+    /// The flags that a suggested command needs to find the node's log.
+    pub fn locations(&self) -> Locations {
+        let given =
+            Invocation::new(Verb::Runbook).flag_for_each("redb-layout", self.layout.as_deref());
+        Locations::new(&given, Vec::new())
+    }
+}
+
 /// One node in a procedure.
 pub(super) struct Member<'a> {
     pub session: &'a Session,
@@ -151,7 +160,9 @@ pub fn run(
     settings: &Settings,
     tell: &dyn Fn(Event<'_>),
 ) -> Result<Exit> {
-    let session = &session.with_fs(raftlog_store::with_strict_reads(&session.fs));
+    let mut session = session.with_fs(raftlog_store::with_strict_reads(&session.fs));
+    session.locations = settings.locations();
+    let session = &session;
     let Settings { name, data, backups, log, new_log, .. } = settings;
     let keep = settings.keep.as_deref();
     let [from, to] = procedure.logs();
