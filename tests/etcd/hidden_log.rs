@@ -245,3 +245,14 @@ fn a_member_s_store_is_not_called_a_saved_snapshot() {
     case.remove(HIDDEN);
     case.says("inspect solo", 10, &["snap/db: the key-value store of an etcd member"]);
 }
+
+#[test]
+fn repair_reports_the_damage_in_a_wal_dir_once() {
+    let case = members();
+    case.zero("solo/member/wal/0000000000000000-0000000000000000.wal", 600, 20);
+    let at_usual_place = case.json("repair solo --out new --dry-run");
+    case.run(0, "rmdir new-wal && mv solo/member/wal new-wal");
+    let in_wal_dir = case.json(&format!("repair {NODE} --out new --dry-run"));
+    assert_eq!(problem_codes(&at_usual_place), ["R115", "R115"]);
+    assert_eq!(problem_codes(&in_wal_dir), ["R115", "R115"]);
+}

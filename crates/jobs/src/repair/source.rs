@@ -12,6 +12,7 @@ use std::path::Path;
 use raftlog_model::event::Observer;
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Code, EntryHead, Finding, GroupId, IndexRange, LogIndex, Severity};
+use raftlog_store::journal::resolved;
 use raftlog_store::snapshots::Proven;
 use raftlog_store::{
     Format, HeadPiece, Level, OpenOptions, OpenStore, Store, StoreError, unwatched,
@@ -118,11 +119,17 @@ impl Job<'_> {
         let is_caught_up = bounds.map(IndexRange::last) < applied && applied <= repair.last_index;
         let has_every_entry = self.copies_requests_as_read(repair);
 
+        // A reader names a file by its real path if `--wal-dir` shows it in the place of the log.
+        let real_source = resolved(self.fs.as_ref(), source);
+        let is_of_log = |file: &Path| {
+            file.starts_with(source) || resolved(self.fs.as_ref(), file).starts_with(&real_source)
+        };
+
         let findings = node.findings();
         let mut beside = Vec::new();
         for error in findings.iter().filter(|finding| finding.is_error()) {
             let is_solved = is_caught_up && error.code == Code::STATE_MISMATCH;
-            if !is_solved && error.file().is_some_and(|file| !file.starts_with(source)) {
+            if !is_solved && error.file().is_some_and(|file| !is_of_log(file)) {
                 beside.push(as_found(error));
                 continue;
             }
@@ -154,8 +161,7 @@ impl Job<'_> {
             // damaged snapshot leaves a gap before the first entry. So only damage to the log
             // itself counts.
             !node.damage.iter().any(|damage| {
-                damage.severity > Severity::Info
-                    && damage.file().is_some_and(|file| file.starts_with(source))
+                damage.severity > Severity::Info && damage.file().is_some_and(is_of_log)
             })
         };
         repair.beside = beside;
