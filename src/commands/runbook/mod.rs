@@ -174,24 +174,24 @@ fn print_event(event: Event<'_>, terminal: &Terminal) -> Exit {
         Event::Migrated(session, job, answer) => {
             let terminal = &terminal.for_session(session);
             terminal
-                .print(session, crate::commands::migrate::report(answer, job, session, terminal));
+                .print(session, crate::commands::migrate::report(*answer, job, session, terminal));
         }
         Event::BackedUp(session, request, answer) => {
             let terminal = &terminal.for_session(session);
             terminal.print(
                 session,
-                crate::commands::backup::report(answer, request, session, terminal),
+                crate::commands::backup::report(*answer, request, session, terminal),
             );
         }
         Event::Verified(session, request, answer) => {
             let terminal = &terminal.for_session(session);
             terminal.print(
                 session,
-                crate::commands::verify::listing::report(answer, request, session, terminal),
+                crate::commands::verify::listing::report(*answer, request, session, terminal),
             );
         }
         Event::PlannedRestore(session, request, answer) => {
-            terminal.print(session, crate::commands::restore::report(answer, request, terminal));
+            terminal.print(session, crate::commands::restore::report(*answer, request, terminal));
         }
     }
     Exit::Ok

@@ -360,8 +360,8 @@ impl InPlace<'_> {
         if self.has_restored_unread_files(checked) {
             return Afterwards::NoReadableLog;
         }
-        let mut request = verify::Request::default();
-        request.open = session.open_options();
+        let request =
+            verify::Request { open: session.open_options(), ..verify::Request::default() };
         let report = request.run(&session.fs, &session.clock, checked, &mut session.watch());
         let is_stray =
             |it: &Finding| it.code == Code::STRAY_FILES && it.severity == Severity::Warning;

@@ -66,7 +66,7 @@ pub struct Deletion {
 /// Steps from pairs of a sentence and a command. Either may be empty.
 pub(super) fn steps(pairs: &[(&str, &'static str)]) -> Vec<ProcedureStep> {
     let add = |steps: Procedure, (say, command): &(&str, &'static str)| {
-        steps.step(say, Vec::from_iter((!command.is_empty()).then(|| Word::Shell(command))))
+        steps.step(say, Vec::from_iter((!command.is_empty()).then_some(Word::Shell(command))))
     };
     pairs.iter().fold(Procedure::new("rewind", Loss::LaterWrites), add).steps
 }

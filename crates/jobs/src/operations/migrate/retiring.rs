@@ -76,8 +76,8 @@ fn refuse_warnings(
     fastlog: &Path,
     answer: &mut Answer<Converted>,
 ) -> Result<()> {
-    let mut request = verify::Request::default();
-    request.open = session.open_options();
+    let mut request =
+        verify::Request { open: session.open_options(), ..verify::Request::default() };
     request.open.alone = true;
     let report = request.run(&session.fs, &session.clock, fastlog, &mut session.watch());
     if report.findings.is_sound() {

@@ -187,7 +187,7 @@ impl Member<'_> {
         let session = self.session_for(asked, self.data);
         let answer = migrate::run(&session, &job);
         let exit = answer.exit;
-        (self.tell)(Event::Migrated(&session, &job, answer));
+        (self.tell)(Event::Migrated(&session, &job, Box::new(answer)));
         exit
     }
 
@@ -195,7 +195,7 @@ impl Member<'_> {
         let session = self.session_for(call.asked, self.data);
         let answer = backup::run(&session, &call.arguments, None);
         let exit = answer.exit;
-        (self.tell)(Event::BackedUp(&session, &call.arguments, answer));
+        (self.tell)(Event::BackedUp(&session, &call.arguments, Box::new(answer)));
         exit
     }
 
@@ -214,7 +214,7 @@ impl Member<'_> {
         };
         let answer = verify::run(&session, &arguments);
         let exit = answer.exit;
-        (self.tell)(Event::Verified(&session, &arguments, answer));
+        (self.tell)(Event::Verified(&session, &arguments, Box::new(answer)));
         exit
     }
 
@@ -233,7 +233,7 @@ impl Member<'_> {
         };
         let answer = restore::run(&session, &arguments);
         let exit = answer.exit;
-        (self.tell)(Event::PlannedRestore(&session, &arguments, answer));
+        (self.tell)(Event::PlannedRestore(&session, &arguments, Box::new(answer)));
         exit
     }
 }

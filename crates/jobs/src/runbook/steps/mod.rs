@@ -84,13 +84,13 @@ pub enum Event<'e> {
     /// A refusal that the exit code of the part stands for.
     Refused(&'e Failure),
     /// It has converted a log.
-    Migrated(&'e Session, &'e Job, Answer<Converted>),
+    Migrated(&'e Session, &'e Job, Box<Answer<Converted>>),
     /// It has made a backup.
-    BackedUp(&'e Session, &'e backup::Backup, Answer<backup::BackedUp>),
+    BackedUp(&'e Session, &'e backup::Backup, Box<Answer<backup::BackedUp>>),
     /// It has checked a node or a backup.
-    Verified(&'e Session, &'e verify::Verify, Answer<verify::Verified>),
+    Verified(&'e Session, &'e verify::Verify, Box<Answer<verify::Verified>>),
     /// It has planned the restore of a backup.
-    PlannedRestore(&'e Session, &'e restore::Restore, Answer<restore::Outcome>),
+    PlannedRestore(&'e Session, &'e restore::Restore, Box<Answer<restore::Outcome>>),
 }
 
 /// The script's variables, for one node.
