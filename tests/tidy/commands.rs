@@ -37,7 +37,7 @@ fn has_command(text: &str, name: &str) -> bool {
     text.match_indices(&words).any(|(at, _)| {
         let (before, after) = (&text[..at], &text[at + words.len()..]);
         // "A raftlog backup" is a file.
-        let is_prose = ["`", " a ", "decompressed "].iter().any(|word| before.ends_with(word));
+        let is_prose = ["`", "a ", "decompressed "].iter().any(|word| before.ends_with(word));
         let is_heading = ["override_usage = \"", "page(\""].iter().any(|it| before.ends_with(it));
         after.starts_with([' ', '"']) && !is_prose && !is_heading
     })
@@ -53,8 +53,14 @@ fn no_command_is_spliced_from_strings() {
             found.insert(path.clone());
         }
     }
-    // This one has only the numbers and the fixed words of a simulated case.
-    assert_eq!(Vec::from_iter(found), ["crates/simulate/src/procedures.rs"]);
+    // None of these has a path or other text of a user. The list must not grow.
+    let fixed = [
+        "crates/jobs/src/runbook/procedure/mod.rs",
+        "crates/simulate/src/procedures.rs",
+        "crates/store/src/servers/dkron/procedures.rs",
+        "src/commands/simulate/report/mod.rs",
+    ];
+    assert_eq!(Vec::from_iter(found), fixed);
 }
 
 #[test]
@@ -81,9 +87,13 @@ fn every_flag_of_a_suggested_command_exists() {
     ];
     let mut count = 0;
     for (path, text) in ALL_CODE.iter() {
-        for rest in builders.iter().flat_map(|builder| text.split(builder).skip(1)) {
+        // The store has only words, and its readers of JSON have another method `flag`.
+        let is_store = path.starts_with("crates/store/");
+        let builders = builders.iter().filter(|builder| !is_store || builder.starts_with("Word::"));
+        for rest in builders.flat_map(|builder| text.split(builder).skip(1)) {
             let Some(literal) = rest.trim_start().strip_prefix('"') else { continue };
             let name = literal.split('"').next().expect("a name");
+
             assert!(known.contains(name), "{path}: there is no --{name}");
             count += 1;
         }
