@@ -12,11 +12,9 @@
 //! 4. `verify/check/store.rs` asks the server whether it will start, and returns a `Report`.
 //! 5. `assess` turns the remedies into options. It runs a repair, a rewind or the gate without
 //!    writing, to learn what each option loses, and ranks the options in `assess/fix.rs`.
-//! 6. `commands/verify/listing.rs` chooses the exit code.
-//! 7. `ui/options.rs` and `ui/remedy.rs` turn the options into steps, and `ui/location.rs` adds the
-//!    flags that locate the node to each step's command. `ui/finding_parts.rs` puts the precautions
-//!    before the steps.
-//! 8. `ui/report/findings.rs` prints the result as text, and `ui/report/envelope.rs` as JSON.
+//! 6. `advice` turns the options into steps, with the flags that locate the node.
+//! 7. `operations/verify/listing.rs` chooses the exit code, and puts the precautions before the steps.
+//! 8. `terminal/findings.rs` prints the result as text, and `terminal/envelope.rs` as JSON.
 //!
 //! The code that creates a finding marks the beginning of its detail with `FaultKind::DETAIL`.
 //!
