@@ -48,7 +48,7 @@ fn is_above_engine(path: &str) -> bool {
 
 #[test]
 fn a_remedy_travels_in_its_finding() {
-    let side_table = ["StoreView", "remedy_for(", "for_error(", "detect("];
+    let side_table = ["Remedies", "StoreView", "remedy_for(", "for_error(", "detect("];
     let views = [
         "&Opened",
         "<Opened",

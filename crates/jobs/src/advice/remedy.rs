@@ -73,7 +73,7 @@ struct Words {
     ending: String,
     /// Whether the node is saved first. Changes that raftlog can revert do not need that.
     needs_backup: bool,
-    /// Whether a step restores a backup of a node that may be the only voter.
+    /// Whether a step restores a backup of a node that may be the sole voter.
     may_restore: bool,
     steps: Vec<Step>,
     /// The reasons, which a report has before the steps.

@@ -28,7 +28,7 @@ pub struct Answer<R> {
     /// What to do next, in order.
     pub next: Vec<Step>,
     /// What the node needs, for a program that acts on it.
-    pub remedies: Remedies,
+    pub remedies: Recommendations,
     /// What root has to run, if raftlog could not give the new files their owner.
     pub grant: Option<Step>,
     /// What the job has done to a node.
@@ -39,7 +39,7 @@ pub struct Answer<R> {
 
 /// What a node needs after a job.
 #[derive(Default)]
-pub struct Remedies {
+pub struct Recommendations {
     /// The advice of the job.
     pub advice: Option<Advice>,
     /// The recommendation of an assessment, which replaces `advice`.
@@ -59,7 +59,7 @@ impl<R> Answer<R> {
             failure: None,
             exit: Exit::Ok,
             next: Vec::new(),
-            remedies: Remedies::default(),
+            remedies: Recommendations::default(),
             grant: None,
             change: None,
             backup: None,

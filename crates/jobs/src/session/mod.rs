@@ -33,7 +33,7 @@ use crate::failure::store::is_unfinished;
 use crate::failure::{Failure, for_io};
 use crate::session::wal_dir::HiddenLog;
 
-pub use answer::{Answer, Remedies};
+pub use answer::{Answer, Recommendations};
 pub use console::{Console, Notice, Unattended, Watch};
 pub(crate) use in_place::InPlace;
 pub use in_place::{Afterwards, ChangeReport};
